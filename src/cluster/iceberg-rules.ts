@@ -13,6 +13,9 @@ import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './dec
  */
 export const icebergMark = (topicId: string): string => `iceberg.store.${topicId}`
 
+/** The name of the property that lists both stores while a topic's tables move. */
+export const icebergMove = (topicId: string): string => `iceberg.move.${topicId}`
+
 /** The name of the property with a rollback that a restore has left to the tables' next writer. */
 export const icebergRollback = (topicId: string): string => `iceberg.rollback.${topicId}`
 
@@ -27,7 +30,8 @@ export const pendingRebuild = (image: ClusterImage, { id, configs }: TopicImage)
 
 /** Removes the properties of a deleted topic. */
 export function icebergRemovalRecords(image: ClusterImage, topicId: string): MetadataRecord[] {
-  return [icebergMark(topicId), icebergRollback(topicId), icebergRebuilt(topicId)]
+  return [icebergMark, icebergMove, icebergRollback, icebergRebuilt]
+    .map((nameOf) => nameOf(topicId))
     .filter((name) => image.property(name) !== undefined)
     .map((name) => ({
       kind: 'config',

@@ -42,8 +42,8 @@ export const ICEBERG_MUTANTS: Readonly<Record<string, readonly [Story, Mutant]>>
   'rebuild-ends-early': row(
     'rebuild',
     'services/iceberg/broker/task',
-    'records.failure !== null || hasTidied || isBehind',
-    'hasTidied',
+    ' || records.failure !== null || isBehind) return\n    if (!mayLose)',
+    ') return\n    if (false)',
   ),
   'rebuild-is-swept': row('rebuild', 'services/iceberg/core/writer', ', this.staged?.[name]]', ']'),
   'rebuild-drops-old-files': row(

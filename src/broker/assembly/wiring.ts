@@ -135,7 +135,7 @@ export async function wire(
     const sources = { ...archived.parts, log, tables: { drain, isMerged }, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
-  const assembly = archived.with(tableService).with(icebergService).with(linkService)
+  const assembly = archived.with(tableService).with(linkService).with(icebergService)
   extend?.(assembly)
 
   const { parts } = assembly

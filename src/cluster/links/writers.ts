@@ -3,7 +3,7 @@
 // or a restore ends the open era, and begins one of this cluster.
 //
 // The topic `_schemas` has eras too. They name the clusters whose ids this registry holds.
-import { SYNCED_SETTING, endsAfter } from '../../services/schemas/ports/origins.ts'
+import { DECIMAL_SETTING, SYNCED_SETTING, endsAfter } from '../../services/schemas/ports/origins.ts'
 import type { Era, Origins } from '../../services/schemas/ports/origins.ts'
 import type { ClusterImage } from '../image.ts'
 import { SCHEMAS_TOPIC } from '../topic-name.ts'
@@ -115,5 +115,6 @@ export function originsOf(image: ClusterImage, name: string): Origins {
     ?.configs.get(SYNCED_SETTING)
     ?.match(/[^\s,]+/g)
   const known = [image.clusterId, ...clustersOf(erasIn(image, SCHEMAS_TOPIC)), ...(synced ?? [])]
-  return { eras: erasIn(image, name), known: [...new Set(known)] }
+  const decimalForm = image.topicByName(name)?.configs.get(DECIMAL_SETTING)?.trim().toLowerCase()
+  return { eras: erasIn(image, name), known: [...new Set(known)], decimalForm }
 }

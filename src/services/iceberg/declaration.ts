@@ -10,6 +10,7 @@ import { onDemand } from '../../broker/assembly/on-demand.ts'
 import type { Service } from '../../broker/assembly/services.ts'
 import { icebergMark, pendingRebuild } from '../../cluster/iceberg-rules.ts'
 import { lazy } from '../../flow/lazy.ts'
+import type { LinkParts } from '../links/declaration.ts'
 import type { SchemaParts } from '../schemas/declaration.ts'
 import { changedTopics, type IcebergDeps } from './broker/context.ts'
 
@@ -25,7 +26,10 @@ export interface BrokerIceberg extends Service {
 }
 
 /** The service of Iceberg tables. */
-export const icebergService: Declaration<{ readonly iceberg: BrokerIceberg }, SchemaParts> = {
+export const icebergService: Declaration<
+  { readonly iceberg: BrokerIceberg },
+  SchemaParts & LinkParts
+> = {
   open: (broker) => ({ iceberg: broker.services.add(openIceberg(broker)) }),
 }
 

@@ -14,7 +14,7 @@ export const ICEBERG_SETTINGS: readonly Setting[] = [
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
   }),
-  long('iceberg.rebuild.lossy.id', 0, 'The rebuild that may turn rows into dead letters.', {
+  long('iceberg.rebuild.lossy.id', 0, 'The rebuild that may lose or change rows.', {
     min: 0,
     max: Number.MAX_SAFE_INTEGER,
   }),

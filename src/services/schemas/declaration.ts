@@ -53,7 +53,7 @@ function openRegistry(deps: Shared): SchemaParts['schemas'] {
     open: ({ SchemaService }) => new SchemaService(deps),
     isNeeded: isOwned,
   })
-  const { find, forwarded, serve } = registry.methods('find', 'forwarded', 'serve')
+  const { find, ...methods } = registry.methods('find', 'forwarded', 'serve', 'revision')
   const protect = (): void => {
     const { checks } = partitions.admission
     if (isOwned() === checks.includes(READ_ONLY)) return
@@ -63,8 +63,7 @@ function openRegistry(deps: Shared): SchemaParts['schemas'] {
   deps.services.add({ start: protect, onMetadata: protect })
   deps.services.add(registry)
   return {
-    forwarded,
-    serve,
+    ...methods,
     byId: (id, scope) => find('SOURCE {id}', { item: String(id) }, scope),
     byGuid: (guid, scope) => find('SOURCE {guid}', { item: guid }, scope),
     bySubject: (subject, version, deleted = false) =>

@@ -30,6 +30,16 @@ export const SCHEMA_SETTINGS: readonly Setting[] = [
     'false',
     'Whether validation also accepts JSON without a schema id, if it fits the latest schema.',
   ),
+  string(
+    'schema.avro.decimal.form',
+    'either',
+    "The form of a key or value whose whole schema is an Avro decimal: bare, as Confluent's " +
+      'Java serializer writes it, sized with a length, or either.',
+    {
+      check: (value) =>
+        /^(either|bare|sized)$/i.test(value.trim()) ? null : 'it must be either, bare or sized',
+    },
+  ),
   boolean(
     'schema.registry.enable',
     'false',

@@ -96,16 +96,25 @@ export class Lake {
   }
 
   /** Returns the id of the schema. */
-  async register({ text: schema }: SchemaSource, subject = 'clicks-value'): Promise<number> {
-    const body = JSON.stringify({ schema })
+  async register(source: SchemaSource, subject = 'clicks-value', id?: number): Promise<number> {
+    const body = JSON.stringify({ schema: source.text, schemaType: source.type, id })
     const text = await this.#serve('POST /subjects/{subject}/versions', { subject, body })
     return (JSON.parse(text) as { id: number }).id
   }
 
-  async deleteVersion(version: number, isPermanent = false): Promise<void> {
+  async import(source: SchemaSource, subject: string, id: number): Promise<void> {
+    await this.#serve('PUT /mode/{subject}', { subject, body: '{"mode":"IMPORT"}' })
+    await this.register(source, subject, id)
+  }
+
+  async deleteVersion(
+    version: number,
+    isPermanent = false,
+    subject = 'clicks-value',
+  ): Promise<void> {
     const [route, item] = ['DELETE /subjects/{subject}/versions/{version}', String(version)]
-    await this.#serve(route, { item })
-    if (isPermanent) await this.#serve(route, { item, query: { permanent: ['true'] } })
+    await this.#serve(route, { item, subject })
+    if (isPermanent) await this.#serve(route, { item, subject, query: { permanent: ['true'] } })
   }
 
   /** Produces one batch, and waits until the table has it. */

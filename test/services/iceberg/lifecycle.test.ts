@@ -9,6 +9,7 @@ import { ANY_DAY } from '../../../src/services/iceberg/core/format/manifest.ts'
 import { DAY_MS } from '../../../src/services/iceberg/core/rows/day-files.ts'
 import { engineUrl } from '../../../src/services/iceberg/core/writer.ts'
 import { scanKeyUsage } from '../../../src/tier/encryption/key-usage.ts'
+import { icebergPrefix } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { succeeded } from '../../simulator/client.ts'
@@ -242,6 +243,50 @@ test('A table follows the first of tier.stores, and is not mirrored', () => {
     expect(await lake.expectLog()).toEqual(['a'])
   })
 })
+
+test.each([1, 2, 3, 4, 5, 6])(
+  'A table moves with the rows that only it has, through kills: %i',
+  (seed) => {
+    const settings = { 'store.url': 's3://hot', 'store.mirrors': 'cold=s3://cold' }
+    return SimCluster.run({ seed, brokers: 1, start: false, settings }, async (cluster) => {
+      const cold = new SimBucket(cluster.scheduler, cluster.prng.fork(), {
+        traits: { url: 's3://c' },
+      })
+      cluster.machine(1).mirrors = { cold }
+      await cluster.startAll()
+      const compacted = { 'cleanup.policy': 'compact,delete', 'max.compaction.lag.ms': '1000' }
+      const lake = await Lake.create(cluster, { configs: { ...EAGER, ...compacted } })
+      for (const value of ['old', 'new']) {
+        const record = {
+          timestampMs: cluster.clock.wallMs(),
+          key: Buffer.from('k'),
+          value: Buffer.from(value),
+        }
+        await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
+        await lake.caughtUp()
+      }
+      await cluster.until(
+        async () => (await cluster.client.readAll(lake.topic)).length === 1,
+        100_000,
+      )
+      const aside = `${icebergPrefix(lake.topic.topicId)}aside/1/topics/a.parquet`
+      await cluster.bucket.connect().put(aside, Uint8Array.of(1))
+      for (const stores of ['cold,main', 'main,cold', 'cold,main']) {
+        expect(await lake.alter({ 'tier.stores': stores })).toBeNull()
+        await cluster.sleep(cluster.prng.between(0, 600))
+        cluster.machine(1).kill()
+        await cluster.machine(1).start()
+        cluster.client.disconnect()
+        await cluster.sleep(cluster.prng.between(0, 5000))
+      }
+      await cluster.sleep(60_000)
+      expect(lake.keys).toEqual([])
+      lake.bucket = cold
+      expect([await lake.values(), lake.keys.includes(aside)]).toEqual([['new', 'old'], true])
+      await lake.expectTidy()
+    })
+  },
+)
 
 test('A registry that starts anew gives its ids another meaning', () =>
   SimCluster.run(ALONE, async (cluster) => {

@@ -133,6 +133,59 @@ test('A rebuild stops before it turns a row into a dead letter, until the loss i
     expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([null, 3])
   }))
 
+test('A rebuild stops before it loses the rows that compaction has removed', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const compacted = { 'cleanup.policy': 'compact,delete', 'max.compaction.lag.ms': '1000' }
+    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...compacted } })
+    for (const value of ['old', 'new']) {
+      const record = {
+        timestampMs: cluster.clock.wallMs(),
+        key: Buffer.from('k'),
+        value: Buffer.from(value),
+      }
+      await cluster.client.produce(lake.topic, buildBatch([record], {}, TOOLS))
+      await lake.caughtUp()
+    }
+    await cluster.until(
+      async () => (await cluster.client.readAll(lake.topic)).length === 1,
+      100_000,
+    )
+    const ended = await lake.rebuild()
+    await cluster.sleep(5000)
+    expect(await statusOf(cluster)).toMatch(/^rebuilding: stopped, because it would lose 1 row/)
+    expect(await lake.values()).toEqual(['new', 'old'])
+    const configs = cluster.machine(1).broker.member.image().topicByName('clicks')?.configs
+    await lake.alter({ 'iceberg.rebuild.lossy.id': configs?.get('iceberg.rebuild.id') ?? '' })
+    await ended()
+    expect(await lake.values()).toEqual(['new'])
+  }))
+
+test('A rebuild stops before it changes a value, but takes one of a widened column', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    const decimal = (precision: number) => ({
+      type: 'bytes',
+      logicalType: 'decimal',
+      precision,
+      scale: 2,
+    })
+    const versionOf = (types: unknown[], unit: string) =>
+      avro(['a', types[0]], ['b', types[1]], ['c', types[2]], ['unit', 'string', { default: unit }])
+    await lake.register(versionOf(['int', 'float', decimal(4)], 'EUR'))
+    await lake.add(Buffer.from('{"a":-1,"b":0.5,"c":-1.25}'))
+    const wide = ['long', 'double', decimal(30)]
+    await lake.register(versionOf(wide, 'EUR'))
+    await lake.add(Buffer.from('{"a":2,"b":1.5,"c":2.5}'))
+    await (
+      await lake.rebuild()
+    )()
+    await lake.register(versionOf(wide, 'USD'))
+    await lake.rebuild()
+    await cluster.sleep(5000)
+    expect(await statusOf(cluster)).toContain('it would change values of the column unit')
+    expect(await lake.rows()).toMatchObject([{ unit: 'EUR' }, { unit: 'EUR' }])
+  }))
+
 test('A released writer fails at a fenced table before it starts a conversion', () =>
   SimCluster.run({ brokers: 1 }, async (cluster) => {
     const lake = await Lake.create(cluster)

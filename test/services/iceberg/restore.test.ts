@@ -245,3 +245,15 @@ test.each(['ended', 'begun'])('A restore rolls back a table whose rebuild has %s
     await lake.expectTidy()
   }),
 )
+
+test('A restore that loses nothing causes no warning of a loss', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await Lake.create(cluster, { configs: { ...EAGER, ...TIERED } })
+    await cluster.client.produce(lake.topic, ALL)
+    await cluster.sleep(10_000)
+    await restore(cluster)
+    await cluster.sleep(5000)
+    await cluster.client.produce(lake.topic, ['later'])
+    expect(await lake.expectLog()).toEqual([...ALL, 'later'])
+    expect(cluster.logged('records that the log has lost')).toEqual([])
+  }))

@@ -4,6 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import { columnNotes, rebuildReasons } from '../../../src/services/iceberg/core/rows/review.ts'
 import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import { object } from './columns.ts'
 import { EAGER, Lake } from './lake.ts'
 import { avro, serializer } from './support.ts'
 
@@ -74,22 +75,120 @@ test('The versions of the subject give the order of schemas, not their ids', () 
     expect(fields?.map(({ name }) => name)).toEqual(['billing', 'address'])
   }))
 
+const namesOf = async (lake: Lake): Promise<string[]> =>
+  must(await lake.table(), 'The table exists')
+    .schema.fields.slice(5)
+    .map(({ name }) => name)
+    .sort()
+const reasonsOf = async (lake: Lake): Promise<string[]> =>
+  rebuildReasons(must(await lake.table(), 'The table exists').columns)
+
 test.each([
   [0, 2],
   [2, 0],
-])('A table follows a rename through a version without records: %i, %i', (...order) =>
+])('A version renames nothing until a record has it: %i, %i', (...order) =>
   withLake(async (lake) => {
-    const unused = avro(['b', 'int', { aliases: ['a'] }], ['unused', 'int', { default: 0 }])
-    const versions = [avro(['a', 'int']), unused, avro(['c', 'int', { aliases: ['b'] }])]
+    const versions = [
+      avro(['a', 'int']),
+      avro(['b', 'int', { aliases: ['a'] }]),
+      avro(['c', 'int', { aliases: ['b'] }]),
+    ]
+    const add = (at: number) =>
+      lake.add(serializer(at + 1, versions[at] as SchemaSource)({ ['abc'.charAt(at)]: 1 }))
     for (const version of versions) await lake.register(version)
-    for (const at of order) {
-      await lake.add(serializer(at + 1, versions[at] as SchemaSource)({ ['abc'.charAt(at)]: 1 }))
-    }
-    const { columns } = must(await lake.table(), 'The table exists')
-    const names = columns.schema.fields.slice(5).map(({ name }) => name)
-    expect([names, rebuildReasons(columns)]).toEqual([['c'], []])
+    for (const at of order) await add(at)
+    expect([await namesOf(lake), await reasonsOf(lake)]).toEqual([['a', 'c'], []])
+    await add(1)
+    expect(await reasonsOf(lake)).toHaveLength(1)
+    await (
+      await lake.rebuild()
+    )()
+    expect([await namesOf(lake), await reasonsOf(lake)]).toEqual([['c'], []])
   }),
 )
+
+test.each([
+  ['withdrawn', 2, ['net', 'price']],
+  ['cleaned up', 1, ['net']],
+])('A rename with records is undone only if its version is %s', (_, first, names) =>
+  withLake(async (lake) => {
+    const versions = [avro(['price', 'int']), avro(['net', 'int', { aliases: ['price'] }])]
+    for (const version of versions)
+      await lake.add(
+        serializer(
+          await lake.register(version),
+          version,
+        )(version === versions[0] ? { price: 1 } : { net: 2 }),
+      )
+    if (first === 1) await lake.register(avro(['net', 'int']))
+    for (let version = first; version <= 2; version++) await lake.deleteVersion(version)
+    await lake.cluster.sleep(5000)
+    expect(await reasonsOf(lake)).toHaveLength(first - 1)
+    await (
+      await lake.rebuild()
+    )()
+    expect([await namesOf(lake), await reasonsOf(lake)]).toEqual([names, []])
+  }),
+)
+
+test('Records of one name differ by their namespaces, except as versions of the subject', () =>
+  withLake(async (lake) => {
+    const add = async (name: string, subject?: string): Promise<void> => {
+      const { text, ...rest } = avro(['amount', 'int'])
+      const schema = { ...rest, text: text.replace('Event', name) }
+      await lake.add(serializer(await lake.register(schema, subject), schema)({ amount: 1 }))
+    }
+    await add('old.Created')
+    await add('orders.Created')
+    expect(await namesOf(lake)).toEqual(['amount'])
+    await add('refunds.Created', 'refunds.Created')
+    expect(await namesOf(lake)).toEqual(['amount__old_Created', 'amount__refunds_Created'])
+  }))
+
+test.each([
+  ['"2"', 'bytes'],
+  ['null', 'bytes'],
+  ['2', 'decimal(9, 2)'],
+])('A scale of %s gives %s, as in Java', (scale, type) =>
+  withLake(async (lake) => {
+    const decimal = {
+      type: 'bytes',
+      logicalType: 'decimal',
+      precision: 9,
+      scale: JSON.parse(scale) as unknown,
+    }
+    await lake.add(Buffer.of(0, 0, 0, 0, await lake.register(avro(['a', decimal])), 2, 123))
+    expect((await lake.table())?.schema.fields[5]?.type).toBe(type.replace('bytes', 'binary'))
+  }),
+)
+
+test('Plain JSON keeps the column of a property that a later version drops', () =>
+  withLake(async (lake) => {
+    const integers = (...names: string[]) =>
+      object(Object.fromEntries(names.map((name) => [name, { type: 'integer' }])))
+    for (const version of [integers('id', 'fee'), integers('id')]) await lake.register(version)
+    await lake.add(Buffer.from('{"id":1,"fee":7}'))
+    expect(await lake.rows()).toMatchObject([{ id: 1n, fee: 7n }])
+  }))
+
+test('An id keeps its schema while contexts gain namesakes, and when the schema is gone', () =>
+  withLake(async (lake) => {
+    const [staged, own] = [avro(['run', 'int']), avro(['qty', 'int'])]
+    await lake.register(avro(['shoe', 'int']), 'users-value')
+    const first = serializer(
+      await lake.register(staged, ':.staging:clicks-value'),
+      staged,
+    )({ run: 1 })
+    await lake.add(first)
+    await lake.register(own, ':.eu:other-value')
+    await lake.add(serializer(await lake.register(own, ':.eu:clicks-value'), own)({ qty: 2 }))
+    await lake.deleteVersion(1, true, ':.staging:clicks-value')
+    await lake.add(first)
+    expect([await namesOf(lake), (await lake.rows('dead_letters')).length]).toEqual([
+      ['qty', 'run'],
+      1,
+    ])
+  }))
 
 test('A column keeps its name if a rename is undone before it has records', () =>
   withLake(async (lake) => {
@@ -105,8 +204,8 @@ test('A topic with records takes another context only if its ids keep their sche
     async (lake) => {
       const [paid, refunded] = [avro(['paid', 'long']), avro(['refunded', 'long'])]
       for (const context of ['.test', '.copy'])
-        await lake.register(paid, `:${context}:clicks-value`)
-      for (const prefix of [':.prod:', '']) await lake.register(refunded, `${prefix}clicks-value`)
+        await lake.import(paid, `:${context}:clicks-value`, 1)
+      for (const prefix of [':.prod:', '']) await lake.import(refunded, `${prefix}clicks-value`, 1)
       expect(await lake.alter({ [CONTEXT]: '.test' })).toBeNull()
       await lake.add(serializer(1, paid)({ paid: 100 }))
       for (const context of ['.prod', '.empty', null]) {

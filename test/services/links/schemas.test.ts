@@ -264,6 +264,23 @@ test("An Iceberg table takes the other cluster's records as dead letters", () =>
     ])
   }))
 
+test("A mirror's table waits for the source's first schema, but not for ever for an unknown one", () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('sales', {})
+    await link(west, east, { schemas: true })
+    const lake = new Lake(west, topicIn(west, 'sales'), 1)
+    expect(await lake.alter(EAGER)).toBeNull()
+    // The link finds the new topic of the registry only after it has copied the record.
+    await sell(east)
+    await west.sleep(3000)
+    await register(east, 'cents')
+    await produce(east, 'sales', batchOf([framed(7, 2)]), 0)
+    await caughtUp(west)
+    await lake.caughtUp()
+    expect(await lake.rows()).toMatchObject([{ cents: 1n }])
+    expect(await lake.rows('dead_letters')).toMatchObject([{ kafka_offset: 1n }])
+  }))
+
 test('A restored mirror keeps the origin of its records', () => {
   const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
   return sales({ configs }, async (_, west) => {

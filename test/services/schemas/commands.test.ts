@@ -70,7 +70,7 @@ it('manages schemas, and imports them with their ids', { timeout: 120_000 }, asy
     expect(await out(line, target)).toBe(await out(line))
   }
   expect(await out(`register new ${file('message New {}')}`, target)).toMatch(/id: +5\n/)
-  expect(await out(`register :.eu:new ${file('message New {}')}`, target)).toMatch(/id: +4\n/)
+  expect(await out(`register :.eu:new ${file('message New {}')}`, target)).toMatch(/id: +6\n/)
   await out(`register other ${file('message Other {}')}`)
   expect((await run(`import ${urlOf(source)}`, target)).err).toContain('id 5')
   expect(await out('mode', target)).toContain('READWRITE')

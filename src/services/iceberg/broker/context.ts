@@ -2,10 +2,11 @@
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { Owner, topicsAmong } from '../../../cluster/links/state.ts'
+import type { LinkParts } from '../../links/declaration.ts'
 import type { Schemas } from '../../schemas/ports/schemas.ts'
 
 /** Dependencies of the Iceberg service. */
-export interface IcebergDeps extends Shared {
+export interface IcebergDeps extends Shared, LinkParts {
   readonly schemas: Schemas
 }
 

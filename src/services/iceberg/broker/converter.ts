@@ -1,5 +1,7 @@
 // Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
-// is unreachable the conversion fails and is repeated, so an outage causes no dead letters.
+// is unreachable the conversion fails and is repeated, so an outage causes no dead letters. What it
+// has fetched holds for one revision of the registry.
+import { OperatingError } from '../../../base/errors.ts'
 import { historyOf } from '../../../cluster/links/state.ts'
 import { originsOf } from '../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../cluster/topic-name.ts'
@@ -10,8 +12,9 @@ import type { SchemaSource } from '../../schemas/ports/schemas.ts'
 import { FIRST_COLUMNS, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import type { Converted } from '../core/rows/convert.ts'
-import { hasAliases } from '../core/rows/unread.ts'
-import { VERSIONS, lastVersions, lengthOf, ranksOf, type Version } from '../core/rows/versions.ts'
+import { audited, historyFor, idsToAudit, usedIds, withWithdrawn } from '../core/rows/history.ts'
+import { Subjects, VERSIONS, lastVersions, lengthOf, type Version } from '../core/rows/versions.ts'
+import { Arrivals } from './arrival.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 
@@ -22,19 +25,21 @@ const CACHE_LENGTH_MAX = 8_000_000
 export class Converter {
   readonly #deps: IcebergDeps
   readonly #topic: string
-  /** The prefix of the context that the topic's settings name, or ''. */
-  #prefix = ''
+  readonly #arrivals: Arrivals
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
-  #versions: readonly Version[] = []
+  #subjects = new Subjects([])
   /** Whether the topic has had JSON without a schema id. Only then do jobs carry the versions. */
   #hasPlainJson = false
-  /** The id of the registry's topic. A new one issues the same ids for other schemas. */
-  #registryId: string | undefined
+  /** Names the registry, its revision and the context for which the rest was fetched. */
+  #state = ''
+  /** The state and the ids of the last review. */
+  #reviewed = ''
 
   constructor(deps: IcebergDeps, topicName: string) {
     this.#deps = deps
     this.#topic = topicName
+    this.#arrivals = new Arrivals(deps, topicName)
   }
 
   /** Converts all reads, or those before the result's `stop`. */
@@ -44,38 +49,56 @@ export class Converter {
     listsRefusals: boolean,
   ): Promise<Converted> {
     const { schemas, ports, member } = this.#deps
-    const registryId = historyOf(member.image(), member.image().topicByName(SCHEMAS_TOPIC)?.id)
-    const configs = member.image().topicByName(this.#topic)?.configs
-    const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
-    if (registryId !== this.#registryId || prefix !== this.#prefix) {
-      this.#forget()
-      this.#versions = []
-    }
-    this.#prefix = prefix
-    this.#registryId = registryId
+    if (this.#state !== '') await this.#refresh()
+    await this.#addSubjects()
     const isUndecided = columns.lastId === FIRST_COLUMNS.lastId && this.#registry === 'own'
     const hasSubject = isUndecided && (await schemas.bySubject(this.#subject)) !== null
     const slices = reads.map(({ partition, from }) => ({ partition, from }))
     const job = { kind: 'convert', slices, columns, schemas: this.#schemas, hasSubject } as const
     const views = reads.map(({ batches }) => batches)
     const run = () => {
-      const versions = this.#hasPlainJson ? this.#versions : undefined
-      const [ranks, renames] = [ranksOf(this.#versions), this.#versions.filter(hasAliases)]
-      const more = { listsRefusals, versions, ranks, renames }
-      const origins = originsOf(member.image(), this.#topic)
-      return ports.icebergJobs.run({ ...job, ...more, origins }, views)
+      const versions = this.#hasPlainJson ? this.#subjects.own : undefined
+      const history = historyFor(this.#subjects.all, columns, this.#schemas.values())
+      // Until the copy of the registry exists, the source's ids would count as foreign.
+      const isEarly = this.#registry === 'none' && this.#arrivals.link !== undefined
+      const origins = isEarly ? null : originsOf(member.image(), this.#topic)
+      return ports.icebergJobs.run({ ...job, ...history, listsRefusals, versions, origins }, views)
     }
     try {
-      if (this.#hasPlainJson) await this.#fetchVersions()
       const first = await run()
       if (first.wanted.length === 0) return first
-      await this.#fetchVersions()
-      await this.#fetch(first.wanted)
-      return await run()
+      const awaited = await this.#fetch(first.wanted)
+      const second = await run()
+      if (awaited === undefined || second.files.length + second.deadLetters.length > 0)
+        return second
+      throw new OperatingError('retry', `The link has yet to copy the schema ${awaited}`)
     } finally {
       // An unknown id may be imported later.
       for (const [key, source] of this.#schemas) if (source === null) this.#schemas.delete(key)
     }
+  }
+
+  /** Returns the columns, or others if the registry shows that their rows may be wrong. */
+  async review(columns: Columns): Promise<Columns> {
+    const audit = idsToAudit(columns)
+    const ids = audit ?? usedIds(columns)
+    if (this.#registry !== 'own' || (audit === null && ids.length === 0)) return columns
+    await this.#refresh()
+    const state = `${this.#state} ${ids.join()}`
+    const sources: SchemaSource[] = []
+    await forEachConcurrent(
+      state === this.#reviewed && !audit ? [] : ids,
+      REQUESTS_MAX,
+      async (id) => {
+        const source = await this.#deps.schemas.byId(id, this.#prefix || this.#topic)
+        if (source !== null) sources.push(source)
+      },
+    )
+    await this.#addSubjects(sources)
+    this.#reviewed = state
+    const { withdrawn } = historyFor(this.#subjects.all, columns, [])
+    if (audit === null) return withWithdrawn(columns, withdrawn)
+    return audited(columns, { versions: this.#subjects.all.flat(), withdrawn }, sources)
   }
 
   /** Another registry may own the topic of schemas. Waiting for it would stall the table. */
@@ -83,6 +106,12 @@ export class Converter {
     const topic = this.#deps.member.image().topicByName(SCHEMAS_TOPIC)
     if (topic === undefined) return 'none'
     return isRegistryTopic(topic) ? 'own' : 'foreign'
+  }
+
+  /** The prefix of the context that the topic's settings name, or ''. */
+  get #prefix(): string {
+    const configs = this.#deps.member.image().topicByName(this.#topic)?.configs
+    return topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
   }
 
   get #subject(): string {
@@ -94,23 +123,50 @@ export class Converter {
     this.#length = 0
   }
 
-  async #fetchVersions(): Promise<void> {
-    const find = (version?: number) => this.#deps.schemas.bySubject(this.#subject, version, true)
-    this.#versions = this.#registry === 'own' ? await lastVersions(find, this.#versions) : []
+  /** Fetches the versions, and forgets the schemas, if the registry or the context has changed. */
+  async #refresh(): Promise<void> {
+    const { schemas, member } = this.#deps
+    const registryId = historyOf(member.image(), member.image().topicByName(SCHEMAS_TOPIC)?.id)
+    const state = `${registryId} ${this.#prefix} ${await schemas.revision()}`
+    if (state === this.#state) return
+    this.#subjects = new Subjects(await this.#versionsIn(this.#prefix))
+    this.#forget()
+    this.#state = state
   }
 
-  async #fetch(keys: readonly SchemaKey[]): Promise<void> {
+  #addSubjects(sources: Iterable<SchemaSource | null> = this.#schemas.values()): Promise<void> {
+    return this.#subjects.add(sources, (context) => this.#versionsIn(context))
+  }
+
+  async #versionsIn(prefix: string): Promise<Version[]> {
+    const subject = qualified(prefix, `${this.#topic}-value`)
+    const find = (version?: number) => this.#deps.schemas.bySubject(subject, version, true)
+    return this.#registry === 'own' ? lastVersions(find) : []
+  }
+
+  /** Returns a key that a link may still bring. */
+  async #fetch(wanted: readonly SchemaKey[]): Promise<SchemaKey | undefined> {
+    const { schemas } = this.#deps
+    const keys = wanted.filter((key) => key !== VERSIONS)
+    const pending = await this.#arrivals.pending(keys)
+    const known = [...this.#schemas.keys()]
+    await this.#refresh()
     if (this.#length > CACHE_LENGTH_MAX) this.#forget()
-    this.#hasPlainJson ||= keys.includes(VERSIONS)
+    else keys.push(...known.filter((key) => !this.#schemas.has(key)))
+    this.#hasPlainJson ||= wanted.includes(VERSIONS)
     await forEachConcurrent(keys, REQUESTS_MAX, async (key) => {
-      if (key === VERSIONS || this.#length > CACHE_LENGTH_MAX) return
-      const { schemas } = this.#deps
+      if (this.#length > CACHE_LENGTH_MAX) return
       const scope = this.#prefix || this.#topic
       const find = () =>
         typeof key === 'number' ? schemas.byId(key, scope) : schemas.byGuid(key, scope)
       const source = this.#registry === 'foreign' ? null : await find()
+      if (source === null && pending.has(key)) return
+      pending.delete(key)
+      this.#arrivals.settle(key)
       this.#schemas.set(key, source)
       this.#length += source === null ? 0 : lengthOf(source)
     })
+    await this.#addSubjects()
+    return pending.values().next().value
   }
 }

@@ -1,14 +1,16 @@
-// Decides which store holds a topic's tables, and deletes them from a store that should not. Tables
-// hold nothing that the log lacks, so a move or a disabled setting simply deletes them.
+// Decides which store holds a topic's tables. They can have rows that the log lacks, so a move
+// copies them. Only a disabled setting deletes them.
+//
+//   list both stores ▶ copy ▶ mark the new one ▶ empty the listed store that is not marked
 import { OperatingError } from '../../../base/errors.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
-import { icebergMark } from '../../../cluster/iceberg-rules.ts'
+import { icebergMark, icebergMove } from '../../../cluster/iceberg-rules.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
 import type { ObjectStore, StoreCall } from '../../../ports/object-store.ts'
-import { firstObjects } from '../../../tier/bucket/bulk-operations.ts'
+import { firstObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { icebergHeadKey } from '../core/head.ts'
-import type { WriterDeps } from '../core/writer.ts'
+import { TableWriter, type RebuildRequest, type WriterDeps } from '../core/writer.ts'
 import type { IcebergDeps } from './context.ts'
 
 /** Lets `signal` cancel every request to a store. */
@@ -51,13 +53,43 @@ export class Placement {
     return values?.iceberg === undefined ? null : (values.stores[0] ?? this.marked ?? MAIN_STORE)
   }
 
-  /** Empties the marked store, and marks the wanted one. */
-  async move(): Promise<void> {
+  /** The stores of a move that has not been cleaned up, as JSON, or null. */
+  get moving(): string | null {
+    return this.#deps.member.image().property(icebergMove(this.#topicId)) ?? null
+  }
+
+  /** Brings the tables closer to the wanted store. */
+  async move(rebuild: RebuildRequest): Promise<void> {
+    const { marked, wanted, moving } = this
+    if (moving !== null) {
+      for (const name of JSON.parse(moving) as string[])
+        await this.#empty(name, () => this.marked === name || this.moving !== moving)
+      return this.#set(icebergMove, moving, null)
+    }
+    if (marked !== null && wanted === null) await this.#empty(marked, () => this.wanted !== null)
+    if (marked !== null && wanted !== null) await this.#copy(marked, wanted, rebuild)
+    if (this.wanted === wanted) await this.#set(icebergMark, marked, wanted)
+  }
+
+  async #copy(marked: string, wanted: string, rebuild: RebuildRequest): Promise<void> {
+    const [{ store: from }, deps] = [this.#open(marked), this.writerDeps(wanted)]
+    await this.#set(icebergMove, null, JSON.stringify([marked, wanted]))
+    await this.#empty(wanted, () => this.marked === wanted)
+    for await (const { key } of listUnordered(from, `${icebergPrefix(this.#topicId)}aside/`)) {
+      const found = await from.get(key)
+      if (found !== null) await deps.store.put(key, found.bytes)
+    }
+    await TableWriter.copy(from, deps, rebuild)
+  }
+
+  async #set(nameOf: typeof icebergMark, from: string | null, to: string | null): Promise<void> {
     const { log, member } = this.#deps
-    const { marked } = this
-    if (marked !== null) await this.#empty(marked)
-    await member.controller.setProperty(icebergMark(this.#topicId), marked, this.wanted)
+    const name = nameOf(this.#topicId)
+    await member.controller.setProperty(name, from, to)
     await log.fresh.catchUp()
+    this.#signal.throwIfAborted()
+    if ((member.image().property(name) ?? null) !== to)
+      throw new OperatingError('fenced', 'Another broker moves the Iceberg table')
   }
 
   /** Returns what a writer needs. Throws unless the store may take plaintext now. */
@@ -88,12 +120,13 @@ export class Placement {
     }
   }
 
-  async #empty(name: string): Promise<void> {
+  async #empty(name: string, isNeeded: () => boolean): Promise<void> {
+    if (isNeeded()) return
     const { store, confirm } = this.#open(name)
     // Readers must lose the head first. A listing counts only if no new table can be in it.
     for (let keys = [icebergHeadKey(this.#topicId)]; keys.length > 0;) {
       await Promise.all([confirm(), this.#deps.log.fresh.catchUp()])
-      if (this.wanted === name) return
+      if (isNeeded()) return
       await store.delete(keys)
       const objects = await firstObjects(store, icebergPrefix(this.#topicId), 1000)
       keys = objects.map(({ key }) => key)

@@ -58,7 +58,7 @@ export async function restoreTables(
     const isMarked = image.property(icebergMark(id)) !== undefined
     if (!isMarked && (await ports.store.head(icebergHeadKey(id))) === null) return
     const rollback = await rollbackOf(ports, image, topic, endOf)
-    const outcome = await attempt(ports, id, rollback)
+    const outcome = await attempt(ports, topic, rollback)
     const table = `The Iceberg table of ${topic.name}`
     const aside = asidePrefix(id, ports.generation)
     if (typeof outcome === 'string') {
@@ -107,7 +107,7 @@ async function rollbackOf(
 /** Returns the number of rows that were set aside, or the reason why the table is unchanged. */
 async function attempt(
   ports: TableRestorePorts,
-  topicId: string,
+  { id: topicId, configs }: TopicImage,
   rollback: Rollback,
 ): Promise<number | string> {
   if (typeof ports.store.traits.encryption?.activeKeyId === 'string') {
@@ -116,6 +116,7 @@ async function attempt(
   const deps: WriterDeps & RollbackDeps = {
     ...ports,
     topicId,
+    isCompacted: /compact/i.test(configs.get('cleanup.policy') ?? ''),
     // A late rollback does not harm a newer life, whose writer adds the rows again.
     confirm: () => Promise.resolve(),
     rewrite: (job, views) => rewrite(job, views, ports),

@@ -21,6 +21,7 @@ import { columnNotes, rebuildReasons } from '../core/rows/review.ts'
 import type { Change, Place } from '../core/table.ts'
 import type { KnownFile } from '../core/upkeep.ts'
 import { TableWriter, engineUrl, unlessCorrupt, type Side, type Tables } from '../core/writer.ts'
+import { Comparison } from './comparison.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
 import { requestRollback } from './departure.ts'
@@ -81,6 +82,8 @@ export class TableTask {
   #fillMs = 0
   /** The rebuild that has stopped at a row which it would lose, and the time of its next try. */
   #stopped: { readonly id: number; readonly untilMs: number } | null = null
+  /** While a rebuild is compared, no file is deleted. */
+  #comparison: Comparison | null = null
 
   constructor(deps: TaskDeps, { id, name }: TopicImage) {
     const { signal } = this.#stop
@@ -169,21 +172,22 @@ export class TableTask {
     // With outdated metadata, this broker could bring back a table that was deleted.
     if (this.#writer === null || !member.hasLease) await log.fresh.catchUp()
     this.#stop.signal.throwIfAborted()
-    const { marked, wanted } = this.#placement
+    const { marked, wanted, moving } = this.#placement
     const topic = member.image().topicById(this.#topicId)
     const values = topic && settings.topic(topic.configs).iceberg
-    if (topic === undefined || values === undefined || marked === null || marked !== wanted) {
+    const id = values?.rebuildId ?? 0
+    const request = { id, isPending: topic !== undefined && pendingRebuild(member.image(), topic) }
+    if (!topic || !values || marked === null || marked !== wanted || moving !== null) {
       this.#writer = null
       this.#fillMs = 0
-      await this.#placement.move()
+      await this.#placement.move(request)
       return 1
     }
+    if (this.#writer === null) this.#comparison = null
     const startMs = this.#nowMs
     const isDue = this.#writer === null || startMs >= this.#dueMs(values)
     if (isDue) await this.#records.survey(topic)
     const writerDeps = this.#placement.writerDeps(marked)
-    const id = values.rebuildId
-    const request = { id, isPending: pendingRebuild(member.image(), topic) }
     const writer = (this.#writer ??= await TableWriter.open(writerDeps, request))
     const { rewriteMs } = writerDeps.store.traits
     const rebuilds = request.isPending && (id > writer.rebuilt || writer.isBroken)
@@ -194,14 +198,16 @@ export class TableTask {
     if (member.image().property(icebergRollback(this.#topicId)) !== undefined) return rewriteMs || 1
     if (rebuilds) await this.#rebuild(writer, writerDeps, topic, values)
     else await writer.unstage()
-    if (writer.staged === null) this.progress = this.#stopped = null
+    if (writer.staged === null) this.progress = this.#stopped = this.#comparison = null
     let hasMore = false
     if (!writer.isBroken) {
       await writer.hint()
+      if (isDue) await this.#review(writer)
       this.#examine(writer, writerDeps)
       if (request.isPending && writer.rebuilt >= id) await this.#acknowledge(id)
       const starts = startsOf(this.#records)
-      hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
+      if (this.#comparison === null)
+        hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
     }
     const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS
     const dueMs = writer.isBroken ? Infinity : this.#dueMs(values) - this.#nowMs
@@ -221,34 +227,49 @@ export class TableTask {
     if (!mayLose && this.#stopped?.id === id && this.#nowMs < this.#stopped.untilMs) return
     const hadStopped = this.#stopped?.id === id
     this.#stopped = null
+    const { icebergJobs, telemetry } = this.#deps.ports
+    const stop = (reason: string, remedy: string, forMs: number): void => {
+      const command = `stratalog topic rebuild-iceberg ${this.name} --accept-loss`
+      this.#stopped = { id, untilMs: this.#nowMs + forMs }
+      this.progress = `stopped, because ${reason}; ${remedy}, or run: ${command}`
+      const fields = { ...this.#fields, reason }
+      if (!hadStopped) telemetry.log('warn', 'the rebuild of an Iceberg table has stopped', fields)
+    }
     const keepsRows = async (refusals: readonly Refusal[]): Promise<boolean> => {
-      const { icebergJobs, telemetry } = this.#deps.ports
       const lost = await lostRow(refusals, writer.tables, place, icebergJobs)
       if (lost === undefined) return true
       const row = `offset ${lost.offset} of partition ${lost.partition}`
       const why = lost.reason.slice(0, 500).replaceAll(/\p{Cc}/gu, '?')
-      const reason = `the row at ${row} would become a dead letter: the ${why}`
-      const command = `stratalog topic rebuild-iceberg ${this.name} --accept-loss`
-      this.#stopped = { id, untilMs: this.#nowMs + STOPPED_MS }
-      this.progress = `stopped, because ${reason}; correct that, or run: ${command}`
-      const fields = { ...this.#fields, reason }
-      if (!hadStopped) telemetry.log('warn', 'the rebuild of an Iceberg table has stopped', fields)
+      stop(`the row at ${row} would become a dead letter: the ${why}`, 'correct that', STOPPED_MS)
       return false
     }
     await writer.stage(id)
     await records.survey(topic)
     const isComplete = await this.#pass(writer, 'staged', records, mayLose ? undefined : keepsRows)
     if ((this.#stopped as object | null) !== null) return
-    const staged = nextOffsetsOf(must(writer.staged, 'A rebuild has begun').topics.metadata)
+    const tables = must(writer.staged, 'A rebuild has begun')
+    const staged = nextOffsetsOf(tables.topics.metadata)
     const surveyed = records.failure === null ? records : this.#records
     const all = surveyed.countFrom([])
     this.progress = `${all - surveyed.countFrom(staged)} of ${all} offsets`
-    const hasTidied = await this.#upkeep.tidy(writer, place, 'staged', startsOf(records))
+    const uuid = tables.topics.metadata['table-uuid']
+    if (mayLose || this.#comparison?.uuid !== uuid) this.#comparison = null
+    if (!this.#comparison && (await this.#upkeep.tidy(writer, place, 'staged', startsOf(records))))
+      return
     // A read can pass the surveyed end.
     const isBehind = nextOffsetsOf(writer.tables.topics.metadata).some(
       (next, at) => next > Math.max(staged[at] ?? 0, records.bounds[at]?.start ?? 0),
     )
-    if (!isComplete || records.failure !== null || hasTidied || isBehind) return
+    if (!isComplete || records.failure !== null || isBehind) return
+    if (!mayLose) {
+      const comparison = (this.#comparison ??= new Comparison(uuid, place, icebergJobs))
+      const step = () => comparison.step(writer.tables, tables, startsOf(records))
+      const loss = await this.#deps.jobs.with(1, step, this.#stop.signal)
+      this.progress = 'comparing the tables'
+      if (loss === undefined) return
+      this.#comparison = null
+      if (loss !== null) return stop(loss, 'unset iceberg.rebuild.id', Infinity)
+    }
     await writer.promote()
     this.#upkeep.reset()
     this.#deps.ports.telemetry.log('info', 'an Iceberg table is rebuilt', this.#fields)
@@ -260,6 +281,17 @@ export class TableTask {
     const name = icebergRebuilt(this.#topicId)
     await member.controller.setProperty(name, member.image().property(name) ?? null, String(id))
     await log.fresh.catchUp()
+  }
+
+  /** Stores what the registry shows about the table's rows, so that queries see it too. */
+  async #review(writer: TableWriter): Promise<void> {
+    const before = columnsOf(writer.tables.topics.metadata)
+    const columns = await this.#converter.review(before).catch((error: unknown) => {
+      if (error instanceof OperatingError && error.kind === 'retry') return before
+      throw error
+    })
+    if (columns !== before)
+      await writer.commit({ topics: { operation: 'append', added: [], columns } })
   }
 
   #examine(writer: TableWriter, { store }: Place): void {
@@ -279,12 +311,14 @@ export class TableTask {
 
   /** Does the rollback that the metadata asks for. Repeating it loses no row of the log. */
   async #rollBack(writer: TableWriter, place: Place, rebuilds: boolean): Promise<void> {
-    const { member, log, jobs, ports } = this.#deps
+    const { member, log, jobs, ports, settings } = this.#deps
+    const configs = member.image().topicById(this.#topicId)?.configs
     const name = icebergRollback(this.#topicId)
     const text = member.image().property(name)
     if (text === undefined) return
     const deps: RollbackDeps = {
       ...place,
+      isCompacted: configs !== undefined && settings.topic(configs).isCompacting,
       rewrite: (job, views) => ports.icebergJobs.run(job, views),
     }
     const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)

@@ -137,13 +137,14 @@ async function withOrigin(
 async function createViews(
   io: Io,
   engine: Engine,
-  { sql, tables, fields }: Statement,
+  { sql, tables, fields, names }: Statement,
   origin: Origin,
   refusals: Map<string, KafkaError>,
 ): Promise<string[]> {
   const { gatherFiles } = await import('./sql/files.ts')
   const { doubtsOf, gatherJoined } = await import('./sql/joined.ts')
-  const { createView } = await import('./sql/view.ts')
+  const { ambiguousNames } = await import('../core/rows/review.ts')
+  const { countRows, createView } = await import('./sql/view.ts')
   const progress = startProgress(io, 'read')
   const notes: string[] = []
   let [records, bytes] = [0, 0]
@@ -162,13 +163,16 @@ async function createViews(
     })
     if (topic === null) continue
     const sources = { ...origin, folder: engine.folder, onRead }
-    const gathering = gatherJoined(sources, topic, fields, (from, first) =>
-      gatherFiles(from, topic, times, fields?.length !== 0, first),
+    const gathering = gatherJoined(
+      sources,
+      fields,
+      (from, first) => gatherFiles(from, topic, times, fields?.length !== 0, first),
+      (files) => countRows(engine, files, times),
     )
     const files = await gathering.finally(() => progress.clear())
     const needs = { fields, times, usesErrors: /kafka_(error|bytes)/i.test(sql) }
     const lacks = await withProgress(io, engine, createView(engine, name, files, needs))
-    lacks.push(...doubtsOf(files.columns, fields))
+    lacks.push(...doubtsOf(files.columns, fields), ...ambiguousNames(files.columns, names))
     if (origin.logs.isArchive && files.files.length + files.deadLetters.length === 0) {
       lacks.push('the bucket has none of its records; add --bootstrap to read the brokers')
     }

@@ -33,7 +33,7 @@ export function rebuildCommand(io: Io): Command {
     .description("rebuild a topic's Iceberg table from the log, while readers go on")
     .argument('<name>')
     .option('--no-wait', 'return once the rebuild has been requested')
-    .option('--accept-loss', 'go on if rows become dead letters')
+    .option('--accept-loss', 'go on if rows are lost or change')
     .action(async (name: string, flags: Flags) => {
       await withClient(flags, io, async (client) => {
         const before = await stateOf(client, name)

@@ -65,7 +65,8 @@ export async function readTables(
   return { topics, dead_letters: await contentsOf(store, topicId, refused) }
 }
 
-async function contentsOf(
+/** Returns the current snapshot of the table whose metadata is `text`. */
+export async function contentsOf(
   store: Pick<ObjectStore, 'get'>,
   topicId: string,
   text: string,

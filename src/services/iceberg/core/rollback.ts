@@ -19,7 +19,7 @@ import type { TableWriter } from './writer.ts'
 export interface Rollback {
   /**
    * The cluster's restore count, or the wall time of a departure. It is 0 for a link's rewind,
-   * which sets no rows aside.
+   * which sets rows aside only in a compacted topic.
    */
   readonly generation: number
   /** The exclusive ends of the restored records. */
@@ -30,6 +30,8 @@ export interface Rollback {
 
 /** Dependencies of `rollBack`. */
 export interface RollbackDeps extends Place {
+  /** Whether the log may lack records below its ends, so that all removed rows are set aside. */
+  readonly isCompacted: boolean
   rewrite(job: RewriteJob, views: readonly Uint8Array[]): Rewritten | Promise<Rewritten>
 }
 
@@ -84,8 +86,9 @@ export async function rollBack(
   for (const name of TABLES) {
     const { files, metadata } = writer.tables[name]
     const removed = files.filter((file) => reaches(file, stables))
-    for (const file of removed.filter((each) => generation > 0 && reaches(each, ends))) {
-      const lost = await rowsOf(deps, file, { starts: ends })
+    const starts = deps.isCompacted ? stables : ends
+    for (const file of generation > 0 || deps.isCompacted ? removed : []) {
+      const lost = reaches(file, starts) ? await rowsOf(deps, file, { starts }) : null
       if (lost === null) continue
       const fileName = file.path.substring(file.path.lastIndexOf('/'))
       await deps.store.put(asidePrefix(deps.topicId, generation) + name + fileName, lost.content)

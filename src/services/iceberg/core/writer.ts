@@ -24,11 +24,11 @@ import { deleteKeys, listUnordered } from '../../../tier/bucket/bulk-operations.
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS } from './format/columns.ts'
 import { columnsOf, emptyMetadata, holding, metadataText, readableOf } from './format/metadata.ts'
-import { withoutExpired, type Metadata } from './format/metadata.ts'
+import { epochsOf, withoutExpired, type Metadata } from './format/metadata.ts'
 import { TABLES, damaged, decodeHead, encodeHead, icebergHeadKey } from './head.ts'
 import { readCommitted, readMetadata } from './head.ts'
 import type { Head, MetadataFiles, TableName } from './head.ts'
-import { keyOfPath } from './reader.ts'
+import { contentsOf, keyOfPath, type TableContents } from './reader.ts'
 import { columnsForRebuild } from './rows/review.ts'
 import { Table, type Change, type Draft, type Place } from './table.ts'
 
@@ -106,7 +106,7 @@ export class TableWriter {
   }
 
   /**
-   * Reads the tables, or creates them. Metadata holds URLs, so a moved bucket gets new tables.
+   * Reads the tables, or creates them. Metadata holds URLs, so a moved bucket gets a copy.
    * Throws `corrupt` for damaged tables, unless a rebuild is pending.
    */
   static async open(deps: WriterDeps, rebuild?: RebuildRequest): Promise<TableWriter> {
@@ -126,8 +126,42 @@ export class TableWriter {
     if (found !== null && stores.some(isAt)) return found
     const writer = new TableWriter(deps)
     writer.#token = found && found.#token
-    await writer.#publish({ rebuilt: rebuild?.id ?? 0 })
+    await writer.#begin(deps.store, rebuild)
     return writer
+  }
+
+  /** Copies the tables of another store into one that has none. Throws like `open`. */
+  static copy(from: ObjectStore, deps: WriterDeps, rebuild: RebuildRequest): Promise<void> {
+    return new TableWriter(deps).#begin(from, rebuild)
+  }
+
+  /** Publishes new tables with the rows that `from` has. A rebuild may replace damaged ones. */
+  async #begin(from: ObjectStore, rebuild?: RebuildRequest): Promise<void> {
+    const { topicId, crypto } = this.#deps
+    async function* copies(files: TableContents['files']) {
+      for (const { key, day, rows, bytes, statistics, origin } of files) {
+        const content = (await from.get(key))?.bytes
+        if (content === undefined || crypto.crc32c(content) !== origin.crc32c) throw damaged(key)
+        yield { day, rows, bytes, statistics, origin, content }
+      }
+    }
+    const copy = async (): Promise<Next | null> => {
+      const found = await readCommitted(from, topicId, TABLES)
+      const tables = { ...this.tables }
+      for (const [at, text] of found?.texts.entries() ?? []) {
+        const [name, metadata] = [TABLES[at] as TableName, JSON.parse(text) as Metadata]
+        const { files, ...place } = await contentsOf(from, topicId, text)
+        if (metadata.snapshots.length === 0) continue
+        const change = { ...place, epochs: epochsOf(metadata), added: [], streamed: copies(files) }
+        tables[name] = await tables[name].next(
+          { operation: 'append', ...change },
+          this.#draft(tables[name]),
+        )
+      }
+      return found && { tables, rebuilt: found.head.rebuilt ?? 0 }
+    }
+    const next = await (rebuild?.isPending ? copy().catch(unlessCorrupt) : copy())
+    await this.#publish(next ?? { rebuilt: rebuild?.id ?? 0 })
   }
 
   /** Reads the tables, whatever URL they name. Returns null if there are none. */

@@ -11,6 +11,7 @@ import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import type { Rights } from '../../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../../security/audit/audit-event.ts'
 import { checkRequest } from '../core/requests.ts'
+import type { LinkStatus } from '../ports/links.ts'
 import type { LinkDeps } from './context.ts'
 import { Copiers } from './copy/copiers.ts'
 import { serveEndings } from './copy/endings.ts'
@@ -72,6 +73,11 @@ export class LinkService implements Service {
     this.#isClosed = true
     this.#copiers.close()
     this.#stewards.close()
+  }
+
+  /** Describes a link for another service. */
+  async status(name: string): Promise<LinkStatus | undefined> {
+    return (await this.#orders.run({ action: 'status', name }))[0]
   }
 
   /**

@@ -16,12 +16,16 @@ import { COORDINATOR_LIMITS, type StateMachine } from '../../../coordinator/opti
 import { CoordinatorRuntime } from '../../../coordinator/runtime.ts'
 import type { Writer } from '../../../coordinator/writer.ts'
 import { Code, refuse } from '../core/registry/errors.ts'
+import { STRICT } from '../core/registry/reads.ts'
 import { Registry, type RegistryPorts, type Reply } from '../core/registry/registry.ts'
-import { topicPrefix } from '../ports/contexts.ts'
-import type { RegistryClient, RegistryRequest } from '../ports/schemas.ts'
+import { flag } from '../core/registry/request.ts'
+import { subjectsOf, topicPrefix } from '../ports/contexts.ts'
+import { validates } from '../ports/payloads.ts'
+import type { RegistryClient, RegistryRequest, Served } from '../ports/schemas.ts'
 import { namesContext, serveClient } from './access.ts'
 import { CALL_REGISTRY } from './methods.ts'
 import { LogFollower, registryRefusal, unseenSources } from './mirror.ts'
+import { deletionWarning } from './needs.ts'
 
 interface Leading extends StateMachine {
   readonly registry: Registry
@@ -45,11 +49,6 @@ const NO_CONTEXTS: Reply = {
   text: `Contexts need stratalog.version ${CONSISTENCY_LEVEL}: upgrade all brokers first.`,
 }
 
-/** The parameter that finds the ids of a topic's records. */
-const subjectsOf = (scope: string): RegistryRequest['query'] => ({
-  subject: [`${scope}-value`, `${scope}-key`],
-})
-
 /** Ends a change of the empty registry before it is applied. */
 const NO_TOPIC = new OperatingError('absent', `There is no topic ${SCHEMAS_TOPIC}`)
 
@@ -60,6 +59,10 @@ const decode = (json: Uint8Array): unknown => JSON.parse(new TextDecoder().decod
 
 const unavailable = (code: number): KafkaError =>
   new KafkaError(code, 'The schema registry has no leader that is ready: try again later')
+
+function asRetry(error: unknown): never {
+  throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
+}
 
 /** The registry of one broker. */
 export class SchemaService {
@@ -99,26 +102,49 @@ export class SchemaService {
   }
 
   /** See the SchemaRegistry port. The parameter `topic` selects the context of that topic. */
-  async serve(
-    given: RegistryRequest,
-    client: RegistryClient,
-  ): Promise<Pick<Reply, 'code' | 'text'>> {
+  async serve(given: RegistryRequest, client: RegistryClient): Promise<Served> {
     const { member, log } = this.#deps
     const [topic] = given.query['topic'] ?? []
     if (given.route === 'GET /schemas/origins') {
       client.check('readSubject', topic ?? '')
       await log.fresh.catchUp()
-      return { code: 0, text: JSON.stringify(originsOf(member.image(), topic ?? '')) }
+      const revision = await this.revision().catch(() => undefined)
+      return {
+        code: 0,
+        text: JSON.stringify({ ...originsOf(member.image(), topic ?? ''), revision }),
+      }
     }
     let request = given
     if (topic !== undefined) {
       await log.fresh.catchUp()
       const configs = member.image().topicByName(topic)?.configs
       const prefix = topicPrefix(configs && this.#deps.settings.topic(configs).schemaContext)
-      const query = { ...subjectsOf(topic), ...given.query }
+      const query = { ...this.#queryOf(topic), ...given.query }
       request = { ...given, query, context: given.context ?? (prefix || undefined) }
     }
-    return serveClient(request, client, (checked) => this.#call(checked))
+    let warning: string | undefined
+    const served = await serveClient(request, client, async (checked) => {
+      const reply = await this.#call(checked)
+      const { route, subject } = checked
+      if (reply.code === 0 && route.startsWith('DELETE /subjects') && flag(checked, 'permanent'))
+        warning = await deletionWarning(this.#deps, subject, client)
+      return reply
+    })
+    return { ...served, warning }
+  }
+
+  /** See the Schemas port. */
+  async revision(): Promise<number> {
+    const { member, log } = this.#deps
+    if (!isRegistryTopic(member.image().topicByName(SCHEMAS_TOPIC))) return 0
+    return (await log.bounds({ topic: SCHEMAS_TOPIC, partition: 0 }).catch(asRetry)).end
+  }
+
+  /** Returns the parameters that find the ids of a topic's records, or of a context. */
+  #queryOf(scope: string): RegistryRequest['query'] {
+    const configs = this.#deps.member.image().topicByName(scope)?.configs
+    const isStrict = !validates((name) => configs?.get(name))
+    return { subject: subjectsOf(scope), topic: [scope], ...(isStrict && { [STRICT]: [] }) }
   }
 
   /** Runs a read for the Schemas port. Returns null if there is no usable schema. */
@@ -127,11 +153,9 @@ export class SchemaService {
     names: Pick<RegistryRequest, 'item'> & Partial<RegistryRequest>,
     scope?: string,
   ): Promise<T | null> {
-    const query = scope === undefined ? {} : subjectsOf(scope)
+    const query = scope === undefined ? {} : this.#queryOf(scope)
     const request = { route, subject: '', query, body: '', ...names }
-    const reply = await this.#call(request).catch((error: unknown) => {
-      throw error instanceof KafkaError ? new OperatingError('retry', error.message, error) : error
-    })
+    const reply = await this.#call(request).catch(asRetry)
     if (reply === FOREIGN || reply === NO_CONTEXTS) throw new OperatingError('retry', reply.text)
     return reply.code === 0 ? (JSON.parse(reply.text) as T) : null
   }

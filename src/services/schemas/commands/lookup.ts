@@ -15,7 +15,7 @@ import type { Part, SchemaKey } from '../core/codec/framing.ts'
 import { JsonEncoder, PARTS, decodeErrorOf, decodeRecord } from '../core/codec/records.ts'
 import { checkOrigin, namedSchema, unknownSchema } from '../core/codec/records.ts'
 import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
-import { contextOf, qualified } from '../ports/contexts.ts'
+import { contextOf, qualified, topicOf } from '../ports/contexts.ts'
 import { foreignClusters, type Origins } from '../ports/origins.ts'
 import type { NamedText, SchemaSource, SchemaType } from '../ports/schemas.ts'
 
@@ -29,6 +29,7 @@ interface SchemaJson {
   readonly subject?: string
   readonly id?: number
   readonly version?: number
+  readonly deleted?: boolean
   readonly schema: string
   readonly schemaType?: SchemaType
   readonly references?: readonly { name: string; subject: string; version: number }[]
@@ -70,7 +71,7 @@ export class RegistryClient {
   #fetch(
     path: string,
     topic: string,
-  ): Promise<(SchemaSource & Pick<SchemaJson, 'id' | 'version'>) | null> {
+  ): Promise<(SchemaSource & Pick<SchemaJson, 'id' | 'version' | 'deleted'>) | null> {
     return withTable('', this.#flags, this.#io, async ({ transport }) => {
       const get = (from: string): Promise<SchemaJson> =>
         transport.json(from, { signal: this.#io.stopped })
@@ -93,7 +94,10 @@ export class RegistryClient {
         `${path}${path.includes('?') ? '&' : '?'}topic=${encodeURIComponent(topic)}`,
       ).catch(unlessAbsent)
       if (json !== null) await visit(json)
-      return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
+      const context = contextOf(json?.subject ?? '')
+      return (
+        json && { ...json, context, type: json.schemaType ?? 'AVRO', text: json.schema, references }
+      )
     })
   }
 
@@ -114,10 +118,10 @@ export class RegistryClient {
   /** Returns a version of the subject `TOPIC-value`, by default the latest, or null. */
   async version(subject: string, version?: number, deleted = false): Promise<Version | null> {
     const found = await this.#fetch(
-      `/subjects/${subject}/versions/${version ?? 'latest'}?deleted=${deleted}`,
-      subject.replace(/-value$/, ''),
+      `/subjects/${encodeURIComponent(subject)}/versions/${version ?? 'latest'}?deleted=${deleted}`,
+      topicOf(subject) ?? '',
     )
-    return found && { ...found, version: found.version ?? 0 }
+    return found && { ...found, version: found.version ?? 0, isDeleted: found.deleted === true }
   }
 
   /** Returns the current encoder for `--schema` or `--key-schema`, whose value is `choice`. */
@@ -135,10 +139,12 @@ export class RegistryClient {
     const source = await this.#fetch(path, topic)
     const wanted = id === null ? `the subject ${topic}-${part}` : `the schema ${id}`
     if (source === null) throw new OperatingError('absent', `The registry lacks ${wanted}`)
+    const form =
+      last && last.id === source.id ? undefined : (await this.origins(topic))?.decimalForm
     try {
       const own = id ?? source.id ?? 0
       const encoder =
-        last?.id === own ? last.encoder : new JsonEncoder(own, compileCodecs(source), message)
+        last?.id === own ? last.encoder : new JsonEncoder(own, compileCodecs(source, form), message)
       this.#encoders.set(part, { id: own, encoder })
       return encoder
     } catch (error) {
@@ -152,7 +158,7 @@ export class RegistryClient {
     const foreign = foreignClusters(this.#origins, from.partition, record)
     for (const part of PARTS) {
       const key = namedSchema(record, part)
-      if (typeof key === 'number' && this.#originsMs < from.fetchedMs)
+      if (key !== null && this.#originsMs < from.fetchedMs)
         return this.#loadOrigins(topic).then(() => this.decode(record, topic, from))
       if (key !== null && this.hidesHeaders) refuseForeign(record, part, key, foreign)
       // This registry may issue the same id later, so a foreign one must not be cached as unknown.
@@ -179,7 +185,11 @@ export class RegistryClient {
   async #loadOrigins(topic: string): Promise<void> {
     const startMs = performance.now()
     try {
-      this.#origins = await this.origins(topic)
+      const origins = await this.origins(topic)
+      const stateOf = (one?: Origins | null): string => `${one?.revision} ${one?.decimalForm}`
+      const isDown = origins !== null && origins.revision === undefined
+      if (!isDown && stateOf(origins) !== stateOf(this.#origins)) this.#codecs.clear()
+      this.#origins = origins
       this.#originsMs = startMs
     } catch (error) {
       if (this.#origins === undefined) throw error
@@ -189,6 +199,10 @@ export class RegistryClient {
 
   async #load(key: SchemaKey, topic: string): Promise<void> {
     const source = await this.source(key, topic)
-    this.#codecs.set(key, source ? orRefusal(() => compileCodecs(source)) : unknownSchema(key))
+    const form = this.#origins?.decimalForm
+    this.#codecs.set(
+      key,
+      source ? orRefusal(() => compileCodecs(source, form)) : unknownSchema(key),
+    )
   }
 }

@@ -3,13 +3,13 @@
 import { extname } from 'node:path'
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { withUrl, type TableFlags } from '../../../cli/client/http.ts'
+import { withTable, withUrl, type TableFlags } from '../../../cli/client/http.ts'
 import { collect } from '../../../cli/commands/common.ts'
 import { CheckFailedError, type Io } from '../../../cli/io.ts'
 import { printFields, printRows, printStatus } from '../../../cli/output.ts'
 import { readText } from '../../../cli/text-files.ts'
 import { oneOf } from '../../../cli/values.ts'
-import { SCHEMA_TYPES } from '../ports/schemas.ts'
+import { SCHEMA_TYPES, WARNING_HEADER } from '../ports/schemas.ts'
 import { pathOf, withRegistry, type VersionJson } from './connection.ts'
 import { importCommand } from './import.ts'
 
@@ -167,8 +167,14 @@ function deleteCommand(io: Io): Command {
       ) => {
         const path =
           pathOf('subjects', subject) + (version === undefined ? '' : pathOf('versions', version))
-        const request = `DELETE ${path}?permanent=${String(flags.permanent === true)}`
-        const deleted = await withRegistry(flags, io, (call) => call<number | number[]>(request))
+        const deleted = await withTable('', flags, io, async ({ transport }) => {
+          const request = { method: 'DELETE', signal: io.stopped }
+          const query = `?permanent=${String(flags.permanent === true)}`
+          const { response, receive } = await transport.open(path + query, request)
+          const warning = response.headers.get(WARNING_HEADER)
+          if (warning !== null) await io.err.write(`warning: ${warning}\n`)
+          return (await receive(response.json())) as number | number[]
+        })
         await printFields(io, { subject, deleted }, flags.json === true)
       },
     )

@@ -23,3 +23,10 @@ export const qualified = (context: string, subject: string): string =>
 /** Returns the prefix of the context that a topic's settings name, or '' if they name none. */
 export const topicPrefix = (name: string | undefined): string =>
   name === undefined ? '' : prefixOf(name)
+
+/** Returns the subjects of a topic's values and keys. */
+export const subjectsOf = (topic: string): string[] => [`${topic}-value`, `${topic}-key`]
+
+/** Returns the topic after which a subject is named, or null. */
+export const topicOf = (subject: string): string | null =>
+  /^(.+)-(?:key|value)$/s.exec(subject.slice(contextOf(subject).length))?.[1] ?? null

@@ -7,6 +7,9 @@ import { equalBytes } from '../../../base/bytes.ts'
 /** The setting of `_schemas` that lists the clusters whose registries have the same ids. */
 export const SYNCED_SETTING = 'schema.registry.synced.clusters'
 
+/** The topic setting that says whether a top-level Avro decimal has a length. */
+export const DECIMAL_SETTING = 'schema.avro.decimal.form'
+
 /** The header of a copied record whose ids belong to other clusters. It lists them with commas. */
 const ORIGIN_HEADER = new TextEncoder().encode('stratalog-schema-origin')
 
@@ -24,6 +27,10 @@ export interface Origins {
   readonly eras: readonly Era[]
   /** The clusters whose ids have the same meaning in this cluster's registry. `*` is all. */
   readonly known: readonly string[]
+  /** The topic's DECIMAL_SETTING. */
+  readonly decimalForm?: string | undefined
+  /** Over HTTP: the `revision` of the registry. */
+  readonly revision?: number
 }
 
 interface Header {

@@ -21,9 +21,16 @@ export interface SchemaSource {
   readonly text: string
   /** All direct and indirect references. Each comes after those that it needs. */
   readonly references: readonly NamedText[]
-  /** Set if it was found by id for a topic, and another context has an equal claim to the id. */
-  readonly isContested?: boolean
+  /** The prefix of the context in which it was found, or ''. */
+  readonly context?: string
+  /** Set if it was found by id for a topic, and a writer could have meant another context. */
+  readonly isContested?: boolean | undefined
+  /** Set in place of a text if the topic's id has no one schema. It is a clause. */
+  readonly refusal?: string
 }
+
+/** The rest of a source that has a `refusal`. */
+export const NO_SOURCE: SchemaSource = { type: 'AVRO', text: '', references: [] }
 
 /** A schema of the registry. An id never changes its schema. */
 export interface RegisteredSchema extends SchemaSource {
@@ -36,6 +43,7 @@ export interface RegisteredSchema extends SchemaSource {
 export interface SubjectVersion extends RegisteredSchema {
   readonly subject: string
   readonly version: number
+  readonly isDeleted?: boolean
 }
 
 /** The subject of a version, and whether the version is soft-deleted. */
@@ -48,7 +56,8 @@ export interface Owner {
  * Looks up schemas on any broker. Each call asks the registry's leader, so callers cache.
  *
  * Each context has its own ids. `scope` is the prefix of a context, such as `:.staging:`. It can
- * also be a topic: the id is then that of the context in which the topic's subjects have it.
+ * also be a topic: core/registry/resolve.ts then decides, and the result can change with the
+ * `revision`.
  */
 export interface Schemas {
   /** Returns null for an unknown id. A soft-deleted schema is still found. */
@@ -58,6 +67,8 @@ export interface Schemas {
   bySubject(subject: string, version?: number, deleted?: boolean): Promise<SubjectVersion | null>
   /** Returns the versions that have the schema with this id or GUID. */
   ownersOf(key: number | string, scope?: string): Promise<readonly Owner[]>
+  /** Returns a number that changes with every change of the registry. */
+  revision(): Promise<number>
 }
 
 /** A request of Confluent's REST API. */
@@ -88,9 +99,16 @@ export interface RegistryClient {
 
 /** Serves Confluent's REST API on any broker. */
 export interface SchemaRegistry {
-  /** Resolves with the code 0 and the body, or with Confluent's error code and its message. */
-  serve(
-    request: RegistryRequest,
-    client: RegistryClient,
-  ): Promise<{ readonly code: number; readonly text: string }>
+  serve(request: RegistryRequest, client: RegistryClient): Promise<Served>
 }
+
+/** The code 0 and the body, or Confluent's error code and its message. */
+export interface Served {
+  readonly code: number
+  readonly text: string
+  /** A sentence in ASCII for the header WARNING_HEADER. */
+  readonly warning?: string | undefined
+}
+
+/** The header of a response that warns of its change. */
+export const WARNING_HEADER = 'stratalog-warning'

@@ -13,7 +13,7 @@ import { forwardedGrants, identityHeaders, toResponse } from '../../../../edge/u
 import { invalidResponse, passedOn } from '../../../../edge/upstream/responses.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import { SUBJECT_PREFIX } from '../../../security/acl/acl.ts'
-import type { RegistryClient } from '../ports/schemas.ts'
+import { WARNING_HEADER, type RegistryClient } from '../ports/schemas.ts'
 
 function clientOf(context: Context): RegistryClient {
   const caller = callerOf(context)
@@ -53,7 +53,8 @@ export async function handleRegistry(
     query: req.queries(),
     body: body ? new TextDecoder().decode(body) : '',
   }
-  const { code, text } = await deps.registry.serve(request, clientOf(context))
+  const { code, text, warning } = await deps.registry.serve(request, clientOf(context))
+  if (warning !== undefined) context.header(WARNING_HEADER, warning)
   if (code === 0)
     return context.body(text, 200, { 'content-type': REGISTRY_TYPE, 'cache-control': 'no-store' })
   const status = Number(String(code).slice(0, 3)) as Problem['status']

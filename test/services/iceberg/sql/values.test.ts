@@ -484,7 +484,7 @@ describe('a doubt', () => {
     await send(http, '/subjects/:.eu:other-value/versions', { schema, id })
     expect(await lines(sql)).toEqual(['{"paid":5}'])
     await send(http, `/subjects/:.eu:${topic}-value/versions`, { schema, id })
-    expect(await query(sql)).toMatchObject(warned('{"paid":5}', 'context.name'))
+    expect(await query(sql)).toMatchObject(warned('{"paid":null}', 'context.name'))
     // The subjects of this topic have no ids, as with another strategy.
     const other = await topicOf(
       [{ base64: Buffer.of(0, 0, 0, 0, id, 2).toString('base64') }],
@@ -499,6 +499,80 @@ describe('a doubt', () => {
     })
     expect(altered).toMatchObject({ code: 0 })
     expect(await lines(sql)).toEqual(['{"paid":5}'])
+  })
+
+  test('about a name that fits two fields is reported to a query that has the name', async () => {
+    const topic = await topicOf([
+      [{ Amount: 'int', n: 'int' }, '{"Amount":1,"n":1}'],
+      [{ amount: 'int' }, '{"amount":10}'],
+    ])
+    expect(await query(`SELECT sum(amount)::INT AS x FROM ${topic}`)).toMatchObject(
+      warned('{"x":1}', 'Amount and amount__2'),
+    )
+    expect((await query(`FROM ${topic} WHERE amount > 0`)).err).toContain('fits several')
+    expect(await lines(`SELECT max(n) + max(amount__2) AS x FROM ${topic}`)).toEqual(['{"x":11}'])
+    expect(await lines(`FROM ${topic}`)).toHaveLength(2)
+  })
+
+  test.each([
+    [
+      'PROTOBUF',
+      'syntax = "proto3"; message M { int32 a = 1; }',
+      '\0\b\x01',
+      '\0\b\x01\x10\x05',
+      'own schema lacks',
+    ],
+    [
+      'JSON',
+      { properties: { a: { type: 'integer' } }, type: 'object' },
+      '{"a":1,"b":"\\": :"}',
+      '{"a":2, "a" :1}',
+      'repeats a member',
+    ],
+  ] as const)(
+    'about a value that %s drops is reported',
+    async (type, text, whole, lossy, reason) => {
+      const topic = await topicOf([])
+      const id = await register(http, `${topic}-value`, text, type)
+      const add = (payload: string) => {
+        const base64 = Buffer.from([0, 0, 0, 0, id, ...Buffer.from(payload)]).toString('base64')
+        return send(http, `/v1/topics/${topic}/records`, [{ value: { base64 } }])
+      }
+      const sql = `SELECT max(a) AS a FROM ${topic}`
+      await add(whole)
+      expect(await lines(sql)).toEqual(['{"a":1}'])
+      await add(lossy)
+      expect(await query(sql)).toMatchObject(warned('{"a":1}', reason))
+    },
+  )
+
+  test.each([
+    ['bare', '2626.61'],
+    ['sized', '5.17'],
+  ])('about a decimal ends if the topic says %s', async (form, text) => {
+    const topic = await topicOf([], { ...ICEBERG, 'schema.avro.decimal.form': form })
+    const id = await register(http, `${topic}-value`, decimal(2))
+    const path = `/v1/topics/${topic}`
+    const base64 = Buffer.of(0, 0, 0, 0, id, 4, 2, 5).toString('base64')
+    await send(http, `${path}/records`, [{ value: { base64 } }])
+    await send(http, `${path}/records?schema=latest`, [{ value: Number(text) }])
+    const read = await http(`${path}/partitions/0/records?offset=0&decode=true&format=ndjson`)
+    expect(await read.text()).toBe(`${text}\n${text}\n`)
+    const sql = `SELECT DISTINCT value FROM ${topic}`
+    expect(await lines(sql)).toEqual([`{"value":${text}}`])
+    await fromTable(sql).toMatchObject({ out: `{"value":${text}}\n`, err: '' })
+    const consumed = runCli(['consume', topic, '--decode', '--until-end', ...brokers()], {
+      services,
+    })
+    expect((await consumed).out).toBe(`${text}\n${text}\n`)
+  })
+
+  test('about the topics that need a schema comes with its permanent deletion', async () => {
+    const topic = await topicOf([[{ paid: 'int' }, '{"paid":5}']])
+    const remove = (...flags: string[]) =>
+      runCli(['schema', 'delete', `${topic}-value`, '--url', url(), ...flags], { services })
+    expect(await remove()).toMatchObject({ code: 0, err: '' })
+    expect((await remove('--permanent')).err).toContain(`The records of ${topic} may need`)
   })
 
   test('about the index of a message after a map is reported', async () => {

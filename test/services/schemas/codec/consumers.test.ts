@@ -41,7 +41,7 @@ describe('Avro', () => {
     const both = `${bare}, or ${sized} if it starts with a length, as release 0.3.0 encoded it`
     codec.check(payload)
     expect(JSON.parse(rowOf(codec, payload))).toEqual({ value: null, value_raw: both })
-    expect(faultOf(() => codec.toJson(payload))).toBe(`is ${both}`)
+    expect(faultOf(() => codec.toJson(payload))).toBe(`is ${both}; set schema.avro.decimal.form`)
   })
 
   test.each([4, 10])('no decimal of %i digits is misread, whoever encoded it', (precision) => {

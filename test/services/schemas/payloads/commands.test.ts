@@ -28,8 +28,8 @@ const cli = (words: string[], input = '') =>
 
 async function csv(sql: string, flags = brokers()): Promise<string[]> {
   const { code, out, err } = await runCli(['query', sql, '--format', 'csv', ...flags], { services })
-  // Only these topics have odd records.
-  const isOdd = /FROM ("web.clicks"|odd)|JOIN "web.clicks"/.test(sql)
+  // Only these topics have odd records, or an id that a shared subject has in the default context.
+  const isOdd = /FROM ("web.clicks"|odd|visits)|JOIN "web.clicks"/.test(sql)
   expect([code, isOdd ? err.replaceAll(/^warning: .*\n/gm, '') : err]).toEqual([0, ''])
   return out.trimEnd().split('\n').slice(1)
 }
@@ -156,8 +156,8 @@ test('commands and tables use the ids of their own context', async () => {
     .poll(async () => (await archived('SELECT seconds FROM visits')).out, PATIENT)
     .toBe('seconds\n7\n')
   await expect
-    .poll(async () => (await archived('FROM rides')).err, PATIENT)
-    .toContain('Several contexts')
+    .poll(async () => (await archived('SELECT miles FROM rides')).out, PATIENT)
+    .toBe('miles\n7\n')
 })
 
 test('a query orders schemas by their versions, and keeps the values of plain JSON', async () => {

@@ -17,12 +17,13 @@ import { FIRST_COLUMNS, type Columns } from '../../core/format/columns.ts'
 import { ANY_DAY, type FileFacts } from '../../core/format/manifest.ts'
 import { damaged } from '../../core/head.ts'
 import { REQUESTS_MAX, readTables, type TableContents } from '../../core/reader.ts'
-import { convert, type Slice } from '../../core/rows/convert.ts'
+import { convert, type ConvertTools, type Slice } from '../../core/rows/convert.ts'
 import { DAY_MS } from '../../core/rows/day-files.ts'
 import { evolve } from '../../core/rows/evolve.ts'
 import { membersOf } from '../../core/rows/source.ts'
-import { hasAliases, withAllVersions } from '../../core/rows/unread.ts'
-import { VERSIONS, lastVersions, ranksOf, type Version } from '../../core/rows/versions.ts'
+import { historyFor, idOf, type Lineage } from '../../core/rows/history.ts'
+import { withAllVersions } from '../../core/rows/unread.ts'
+import { Subjects, VERSIONS, lastVersions, type Version } from '../../core/rows/versions.ts'
 import type { Logs, Piece, Registry, Topic } from './logs.ts'
 import type { Times } from './statement.ts'
 
@@ -68,18 +69,21 @@ class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS
   /** Without a table, no schema changes the answers about plain JSON. */
   takesText = true
+  /** Whether it skips records, and so cannot tell which versions have some. */
+  isPartial = false
   readonly files: LocalFile[] = []
   readonly deadLetters: LocalFile[] = []
   readonly #sources: Sources
   readonly #name: string
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   readonly #codecs = new Map<SchemaSource, Codecs>()
+  #subjects: Subjects | undefined
+  /** Set once plain JSON has wanted them. */
   #versions: readonly Version[] | undefined
-  /** Fetched with the first schema id, so before any record is decoded with one. */
+  /** Fetched with the first schema, so before any record is decoded with one. */
   #origins: Origins | null | undefined
   #slices: (Slice & { readonly batch: Uint8Array })[] = []
   #bytes = 0
-  #count = 0
 
   constructor(sources: Sources, name: string) {
     this.#sources = sources
@@ -87,7 +91,7 @@ class Gatherer implements TopicFiles {
   }
 
   async #save({ origin }: FileFacts, content: Uint8Array): Promise<LocalFile> {
-    const path = join(this.#sources.folder, `${this.#name}-${this.#count++}.parquet`)
+    const path = join(this.#sources.folder, `${crypto.randomUUID()}.parquet`)
     await writeFile(path, content)
     return { path, schemaId: origin.schemaId }
   }
@@ -134,15 +138,21 @@ class Gatherer implements TopicFiles {
 
   async #fetch(key: SchemaKey): Promise<void> {
     const { registry } = this.#sources
-    const find = (at?: number) => registry.version(`${this.#name}-value`, at, true)
-    if (typeof key === 'number') this.#origins ??= await registry.origins(this.#name)
-    if (key !== VERSIONS) this.#schemas.set(key, await registry.source(key, this.#name))
-    this.#versions ??= await lastVersions(find).catch((error: unknown) => {
-      // Records with ids can do without a subject that is forbidden, or in several contexts.
-      const { status, kind } = error as { status?: number; kind?: string }
-      if (key === VERSIONS || (status !== 403 && kind !== 'refused')) throw error
-      return undefined
-    })
+    this.#origins ??= await registry.origins(this.#name)
+    const source = key === VERSIONS ? null : await registry.source(key, this.#name)
+    if (key !== VERSIONS)
+      this.#schemas.set(key, source && { ...(typeof key === 'number' && { id: key }), ...source })
+    const load = (context: string): Promise<Version[]> =>
+      lastVersions((at) => registry.version(`${context}${this.#name}-value`, at, true)).catch(
+        (error: unknown) => {
+          // Records with ids can do without a subject that is forbidden.
+          if (key === VERSIONS || (error as { status?: number }).status !== 403) throw error
+          return []
+        },
+      )
+    if (key === VERSIONS) this.#versions = await load('')
+    this.#subjects ??= new Subjects(this.#versions ?? (await load('')))
+    await this.#subjects.add([this.#schemas.get(key) ?? null], load)
   }
 
   /** Adds the columns of the topic's latest schema, if it has one. */
@@ -153,18 +163,31 @@ class Gatherer implements TopicFiles {
     this.columns = evolve(this.columns, membersOf(shape), 0).columns
   }
 
-  /** Gives the fields the names of the whole subject, whichever of its records were read. */
-  async addVersions(): Promise<void> {
-    const versions = this.#versions ?? []
-    if (versions.length === 0) return
-    const history = { versions, ranks: ranksOf(versions), compile: await this.#compiler() }
-    this.columns = withAllVersions(history, this.columns)
+  get #lineage(): Lineage {
+    const named = this.isPartial ? null : this.#schemas.values()
+    return historyFor(this.#subjects?.all ?? [], this.columns, named)
   }
 
-  async #compiler(): Promise<(source: SchemaSource) => Codecs> {
+  /** Adds the fields of the versions that have no records here. */
+  async addVersions(): Promise<void> {
+    const { ranks, withdrawn } = this.#lineage
+    const versions = (this.#subjects?.all ?? []).flatMap((all) =>
+      all.filter(({ id = 0, version }) => version <= (all[0]?.version ?? 0) && !withdrawn.has(id)),
+    )
+    if (versions.length === 0) return
+    const used = new Set(Array.from(this.#schemas.values(), idOf))
+    const history = { versions, ranks, compile: await this.#compiler() }
+    this.columns = withAllVersions(
+      history,
+      this.columns,
+      ({ id = 0 }) => this.isPartial || used.has(id),
+    )
+  }
+
+  async #compiler(): Promise<ConvertTools['compile']> {
     const { compileCodecs } = await import('../../../schemas/core/codec/compile.ts')
     return (source) => {
-      const codecs = this.#codecs.get(source) ?? compileCodecs(source)
+      const codecs = this.#codecs.get(source) ?? compileCodecs(source, this.#origins?.decimalForm)
       this.#codecs.set(source, codecs)
       return codecs
     }
@@ -184,19 +207,20 @@ class Gatherer implements TopicFiles {
         hasSubject: false,
         takesText: this.takesText,
         versions: this.#versions,
-        ranks: ranksOf(this.#versions ?? []),
-        renames: this.#versions?.filter(hasAliases) ?? [],
+        ...this.#lineage,
       } as const
       const views = slices.map(({ batch }) => batch)
       const { columns, stop, wanted, ...made } = convert(job, views, {
         ...this.#sources.tools,
         compile,
       })
+      // The schemas of later records can rename the fields of earlier ones.
+      for (const key of wanted) await this.#fetch(key)
+      if (wanted.length > 0) continue
       this.columns = columns
       for (const kind of ['files', 'deadLetters'] as const) {
         for (const file of made[kind]) this[kind].push(await this.#save(file, file.content))
       }
-      for (const key of wanted) await this.#fetch(key)
       const rest = stop === null ? [] : slices.slice(stop.slice)
       this.#slices = rest.map((slice, at) =>
         at === 0 && stop ? { ...slice, from: stop.offset } : slice,
@@ -217,6 +241,7 @@ export async function gatherFiles(
   const { logs, store } = sources
   const gatherer = new Gatherer(sources, topic.name)
   gatherer.columns = first
+  gatherer.isPartial = times !== null
   const tables = store && (await readTables(store, topic.id))
   if (store !== null && tables !== null) {
     const { topics: table, dead_letters: refused } = tables

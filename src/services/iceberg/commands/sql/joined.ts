@@ -1,8 +1,8 @@
 // Gives a query one column for each field. The view joins columns of primitive types. After other
 // changes the records are converted again, from the columns that a rebuild starts with. If the log
-// lacks them, the view joins what it can.
+// lacks any of the rows, the view joins what it can.
 import type { Columns } from '../../core/format/columns.ts'
-import { readTables } from '../../core/reader.ts'
+import { staleReasons } from '../../core/rows/history.ts'
 import {
   columnsForRebuild,
   doubtfulFields,
@@ -11,7 +11,7 @@ import {
   splitFields,
 } from '../../core/rows/review.ts'
 import type { Sources, TopicFiles } from './files.ts'
-import type { Topic } from './logs.ts'
+import type { Logs } from './logs.ts'
 
 /** Joined structs can show further splits inside them. */
 const ROUNDS_MAX = 3
@@ -27,25 +27,30 @@ export function doubtsOf(columns: Columns, fields: readonly string[] | null): st
   ]
 }
 
-/** Whether the log reaches as far as the table. An archive may not. */
-async function hasTableRecords({ logs, store }: Sources, topic: Topic): Promise<boolean> {
-  const ends = (store && (await readTables(store, topic.id)))?.topics.nextOffsets ?? []
-  const ranges = await Promise.all(ends.map((_, partition) => logs.range(topic, partition, null)))
-  return ranges.every(({ to }, partition) => to >= (ends[partition] ?? 0))
-}
-
-/** Gathers a topic's files, and again without its table if one of `fields` is split. */
+/**
+ * Gathers a topic's files, and again without its table if one of `fields` is split or stale.
+ * `count` returns the selected rows of some files.
+ */
 export async function gatherJoined(
   sources: Sources,
-  topic: Topic,
   fields: readonly string[] | null,
   gather: (sources: Sources, first?: Columns) => Promise<TopicFiles>,
+  count: (files: TopicFiles) => Promise<number>,
 ): Promise<TopicFiles> {
-  let files = await gather(sources)
-  for (let round = 0; round < ROUNDS_MAX; round++) {
-    if (splitFields(files.columns, fields, ['plain']).length === 0) break
-    if (round === 0 && !(await hasTableRecords(sources, topic))) break
-    files = await gather({ ...sources, store: null }, columnsForRebuild(files.columns))
+  const ends: number[] = []
+  const range: Logs['range'] = async (topic, partition, fromMs) => {
+    const found = await sources.logs.range(topic, partition, fromMs)
+    return { ...found, to: (ends[partition] ??= found.to) }
+  }
+  const pinned = { ...sources, logs: { ...sources.logs, range } }
+  let files = await gather(pinned)
+  for (let round = 0; round < ROUNDS_MAX && fields?.length !== 0; round++) {
+    const { columns } = files
+    if (splitFields(columns, fields, ['plain']).length + staleReasons(columns).length === 0) break
+    const again = await gather({ ...pinned, store: null }, columnsForRebuild(columns))
+    // A table outlives compaction, retention and a lagging archive.
+    if ((await count(again)) !== (await count(files))) break
+    files = again
   }
   return files
 }

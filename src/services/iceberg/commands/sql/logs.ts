@@ -1,19 +1,22 @@
 // The source of a query's records, and its form for the archive alone. The other form is in
 // broker-logs.ts. Both hide open and aborted transactions.
 import { ArchiveUpstream } from '../../../../../edge/bucket/archive-upstream.ts'
-import { OperatingError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { OpenTools } from '../../../../cli/commands/tier/archives.ts'
 import { originsOf } from '../../../../cluster/links/writers.ts'
 import { decodeSnapshot } from '../../../../cluster/snapshot.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
+import { schemaContextOf } from '../../../../config/resources/schema-rules.ts'
 import { batchLength, isControl } from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import { newestSnapshot } from '../../../../tier/bucket/snapshot.ts'
 import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
+import { resolveId, type IdReader } from '../../../schemas/core/registry/resolve.ts'
 import type { State, Stored } from '../../../schemas/core/registry/state.ts'
+import { qualified, subjectsOf, topicOf, topicPrefix } from '../../../schemas/ports/contexts.ts'
 import type { Origins } from '../../../schemas/ports/origins.ts'
-import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
+import { validates } from '../../../schemas/ports/payloads.ts'
+import { NO_SOURCE, type SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Version } from '../../core/rows/versions.ts'
 
 /** A topic that a query names. */
@@ -101,52 +104,60 @@ export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
   }
 }
 
-/** Looks up schemas in the archived topic of the registry, which it reads at the first call. */
+function once<T>(load: () => Promise<T>): () => Promise<T> {
+  let loading: Promise<T> | undefined
+  return () => (loading ??= load())
+}
+
+/** Looks up schemas in the archived topic of the registry, with the settings of the snapshot. */
 export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Registry {
-  const replay = async (): Promise<State> => {
-    const state = new (await import('../../../schemas/core/registry/state.ts')).State(crypto)
+  const state = once(async (): Promise<State> => {
+    const replayed = new (await import('../../../schemas/core/registry/state.ts')).State(crypto)
     const topic = await logs.topic(SCHEMAS_TOPIC)
-    if (topic === null) return state
+    if (topic === null) return replayed
     for await (const { records } of logs.read(topic, [await logs.range(topic, 0, null)])) {
-      for (const { key, value } of records) if (key !== null) state.apply({ key, value })
+      for (const { key, value } of records) if (key !== null) replayed.apply({ key, value })
     }
-    return state
+    return replayed
+  })
+  const image = once(async () => {
+    const snapshot = await newestSnapshot(store, crypto, () => undefined)
+    return snapshot && decodeSnapshot(snapshot.metadata)
+  })
+  const readerOf = async (topic: string): Promise<IdReader> => {
+    const configs = (await image())?.topicByName(topic)?.configs
+    const { schemaContext } = schemaContextOf((name) => configs?.get(name) ?? 'default')
+    const context = schemaContext === undefined ? null : qualified(topicPrefix(schemaContext), '')
+    const prefersDefault = validates((name) => configs?.get(name))
+    return { context, subjects: subjectsOf(topic), prefersDefault }
   }
-  let loading: Promise<State> | undefined
-  /** Only brokers know the topic's setting that chooses among contexts. */
-  const only = (state: State, found: readonly Stored[]): SchemaSource | null => {
-    if (state.areAlike(found))
-      return found[0] ? state.sourceOf(found[0].content, found[0].context) : null
-    const text = "Several contexts of the registry could hold the topic's schema: pass --bootstrap"
-    throw new OperatingError('refused', text)
-  }
+  const sourceOf = async ({ id, content, context }: Stored) => ({
+    ...(await state()).sourceOf(content, context),
+    id,
+    context,
+  })
   return {
-    async origins(topic) {
-      const snapshot = await newestSnapshot(store, crypto, () => undefined)
-      return snapshot && originsOf(decodeSnapshot(snapshot.metadata), topic)
-    },
+    origins: (topic) => image().then((found) => found && originsOf(found, topic)),
     async source(key, topic) {
-      const state = await (loading ??= replay())
-      if (typeof key !== 'number') return only(state, state.byGuid('', key))
-      const held = state.heldBy([`${topic}-value`, `${topic}-key`], key)
-      const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, key) ?? [])
-      return only(state, held.length > 0 ? held : all)
+      const reader = await readerOf(topic)
+      const { stored, refusal, isContested } =
+        typeof key === 'number'
+          ? resolveId(await state(), reader, key)
+          : { stored: (await state()).byGuid(reader.context ?? '', key)[0] }
+      if (refusal !== undefined) return { ...NO_SOURCE, refusal }
+      return stored ? { ...(await sourceOf(stored)), isContested } : null
     },
     async version(subject, version, deleted = false) {
-      const state = await (loading ??= replay())
-      const find = (includesDeleted: boolean) =>
-        [...state.contexts.keys()].flatMap(
-          (context) =>
-            state
-              .versions(context + subject, includesDeleted)
-              .findLast((at) => at.version === (version ?? at.version)) ?? [],
-        )
-      const found = find(deleted && find(false).length === 0)
-      const source = only(
-        state,
-        found.map(({ stored }) => stored),
-      )
-      return source && { ...source, version: found[0]?.version ?? 0, id: found[0]?.stored.id ?? 0 }
+      const { context } = await readerOf(topicOf(subject) ?? '')
+      const all = (await state()).versions(qualified(context ?? '', subject), deleted)
+      const live = all.findLast(({ isDeleted }) => !isDeleted) ?? all.at(-1)
+      const found = version === undefined ? live : all.find((at) => at.version === version)
+      if (found === undefined) return null
+      return {
+        ...(await sourceOf(found.stored)),
+        version: found.version,
+        isDeleted: found.isDeleted,
+      }
     },
   }
 }

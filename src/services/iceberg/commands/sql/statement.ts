@@ -23,6 +23,8 @@ export interface Statement {
   readonly tables: ReadonlyMap<string, Times | null>
   /** The names that may be fields of values, or null if it can use any field. */
   readonly fields: readonly string[] | null
+  /** The names of columns that it spells out. */
+  readonly names: readonly string[]
 }
 
 /** A node of DuckDB's syntax tree. Only the members that matter here are listed. */
@@ -199,7 +201,8 @@ export async function analyse(engine: Engine, text: string): Promise<Statement> 
   const tables = new Map(
     uses.map(({ table_name: name = '' }) => [name, folded.get(name.toLowerCase()) ?? null]),
   )
-  return { sql, tables, fields: isOpaque ? null : fieldsOf(nodes) }
+  const names = nodes.flatMap((node) => node.column_names ?? node.using_columns ?? [])
+  return { sql, tables, names, fields: isOpaque ? null : fieldsOf(nodes) }
 }
 
 function fieldsOf(nodes: readonly Node[]): string[] | null {

@@ -86,6 +86,27 @@ async function rowsOf(engine: Engine, { columns: { schema }, files }: TopicFiles
   return parts.join(' UNION ALL ') || `${select([])} WHERE false`
 }
 
+function within(times: Times | null): string {
+  const [from, to] = [times?.fromMs, times?.toMs].map((ms) => `'${ms}'::DOUBLE`)
+  if (times === null) return 'true'
+  return `epoch_ms(kafka_timestamp) >= ${from} AND epoch_ms(kafka_timestamp) < ${to}`
+}
+
+/** Counts the records that lie within `times`. */
+export async function countRows(
+  engine: Engine,
+  topic: TopicFiles,
+  times: Times | null,
+): Promise<number> {
+  const groups = Map.groupBy(topic.files, ({ schemaId }) => schemaId).values()
+  let count = 0
+  for (const files of [...groups, topic.deadLetters].filter(({ length }) => length > 0)) {
+    const sql = `SELECT count(*) FROM ${scanOf(files)} WHERE ${within(times)}`
+    count += Number((await engine.rows(sql))[0]?.[0])
+  }
+  return count
+}
+
 /** Returns the rows with their dead letters. The text of a value is in `kafka_value`. */
 async function allRows(engine: Engine, topic: TopicFiles, times: Times | null, notes: string[]) {
   const text = textColumn(topic.columns)
@@ -95,12 +116,8 @@ async function allRows(engine: Engine, topic: TopicFiles, times: Times | null, n
   const dead = `SELECT * EXCLUDE (value, reason), ${DEAD_TEXT} AS kafka_value,
     if(kafka_value IS NULL, value, NULL) AS kafka_bytes,
     if(kafka_value IS NULL, reason, NULL) AS kafka_error FROM ${scanOf(topic.deadLetters)}`
-  const [from, to] = [times?.fromMs, times?.toMs].map((ms) => `'${ms}'::DOUBLE`)
-  const isUsed = times
-    ? `epoch_ms(kafka_timestamp) >= ${from} AND epoch_ms(kafka_timestamp) < ${to}`
-    : true
   const reasons = (await engine.rows(
-    `SELECT kafka_error, count(*) FILTER (${isUsed}) FROM (${dead}) GROUP BY 1 ORDER BY 2 DESC, 1`,
+    `SELECT kafka_error, count(*) FILTER (${within(times)}) FROM (${dead}) GROUP BY 1 ORDER BY 2 DESC, 1`,
   )) as [string | null, bigint][]
   const errors = reasons.filter(([reason, count]) => reason !== null && count > 0)
   const total = errors.reduce((sum, [, count]) => sum + count, 0n)

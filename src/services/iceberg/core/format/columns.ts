@@ -74,6 +74,8 @@ export interface Identity {
   readonly former: readonly (readonly [string, number])[]
   /** The records or messages that hold it. See `Member`. */
   readonly owners: readonly string[]
+  /** For a field of a top-level Avro record: the full names of its records. */
+  readonly records?: readonly string[]
   /** The lowest and the highest rank of its schemas, or 0. */
   readonly firstId: number
   readonly lastId: number
@@ -98,7 +100,7 @@ export interface Columns {
   readonly fields: Readonly<Record<number, readonly Identity[]>>
   /** Whether a writer with the first rules would put values into the wrong columns. */
   readonly isFenced: boolean
-  /** HAS_TEXT, doubts, and the first rules' state: NEWEST, and column ids by former names. */
+  /** HAS_TEXT, doubts, rows/history.ts, and the first rules' NEWEST and ids by former names. */
   readonly aliases: Readonly<Record<string, number>>
   /** The oldest version of the conversion rules that has written rows. */
   readonly rules: number
@@ -108,7 +110,7 @@ export interface Columns {
  * The version of the rules in rows/ and of the codecs. Tables without one have version 1. Raise it
  * when a record gets another value, so that older tables get the advice to rebuild.
  */
-export const RULES = 3
+export const RULES = 4
 /** The alias which shows that a table has taken values without a schema. */
 export const HAS_TEXT = 'text'
 /** The alias that holds the highest registry id which the first rules have seen. */

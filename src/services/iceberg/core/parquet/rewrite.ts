@@ -42,13 +42,19 @@ function copyRows(from: Leaf, to: Leaf, isKept: Uint8Array): void {
   to.raw(values.subarray(runAt, at))
 }
 
-function schemaOf(footer: ReturnType<typeof parquetMetadata> | undefined): Schema {
+/** Returns the Iceberg schema of a file. */
+export function schemaOf(footer: ReturnType<typeof parquetMetadata> | undefined): Schema {
   const stored = footer?.key_value_metadata?.find(({ key }) => key === SCHEMA_KEY)
   return JSON.parse(stored?.value ?? '') as Schema
 }
 
 /** Fills the first leaves with those of a row group. */
-function readLeaves(file: Uint8Array, group: RowGroup, leaves: Leaf[], tools: RecordTools): void {
+export function readLeaves(
+  file: Uint8Array,
+  group: RowGroup,
+  leaves: Leaf[],
+  tools: RecordTools,
+): void {
   leaves.forEach((leaf, at) => {
     const chunk = group.columns[at]?.meta_data
     const [from, size] = [Number(chunk?.data_page_offset), Number(chunk?.total_compressed_size)]

@@ -10,7 +10,13 @@ import * as header from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import type { RecordTools } from '../../../../record/section.ts'
 import { stepsSpent } from '../../../schemas/core/codec/budget.ts'
-import { PayloadError, orRefusal, type Codecs } from '../../../schemas/core/codec/codec.ts'
+import {
+  PayloadError,
+  orRefusal,
+  type Codecs,
+  type Typed,
+} from '../../../schemas/core/codec/codec.ts'
+import { takeDoubt, type Doubt } from '../../../schemas/core/codec/doubts.ts'
 import {
   SCHEMA_HEADERS,
   schemaKeyOf,
@@ -25,12 +31,20 @@ import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../f
 import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
 import { Inexact, evolve, type Feed } from './evolve.ts'
+import {
+  hasAliases,
+  idOf,
+  withUsed,
+  withWithdrawn,
+  withoutAliases,
+  type Lineage,
+} from './history.ts'
 import { PlainJson } from './plain.ts'
 import { withDoubt, withTypeDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
 import { withRenamesUpTo, type History } from './unread.ts'
-import { VERSIONS, type Version } from './versions.ts'
+import { VERSIONS } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
@@ -66,9 +80,6 @@ function isJson(value: Uint8Array): boolean {
 
 export { holdsText } from '../format/columns.ts'
 
-/** A schema that was found by its GUID may lack one. */
-const idOf = (source: SchemaSource): number => ('id' in source ? Number(source.id) || 0 : 0)
-
 /** The batches of one partition. Records below `from` are in the table already. */
 export interface Slice {
   readonly partition: number
@@ -76,7 +87,7 @@ export interface Slice {
 }
 
 /** A conversion. Its input has one view of whole batches for each slice. */
-export interface ConvertJob {
+export interface ConvertJob extends Partial<Lineage> {
   readonly kind: 'convert'
   readonly slices: readonly Slice[]
   readonly columns: Columns
@@ -90,10 +101,6 @@ export interface ConvertJob {
   readonly takesText?: boolean
   /** The result of `lastVersions`, once a conversion has wanted it. */
   readonly versions?: readonly SchemaSource[] | undefined
-  /** The result of `ranksOf`. Any other id is its own rank. */
-  readonly ranks?: ReadonlyMap<number, number>
-  /** The versions for which `hasAliases` holds. */
-  readonly renames?: readonly Version[]
   readonly listsRefusals?: boolean
 }
 
@@ -119,7 +126,7 @@ export interface Converted {
 
 /** The ports of a conversion. `compile` throws SchemaError. */
 export interface ConvertTools extends RecordTools {
-  compile(source: SchemaSource): Codecs
+  compile(source: SchemaSource, decimalForm?: string): Codecs
 }
 
 /** A table's files, and the shapes that were fitted into its columns. */
@@ -160,7 +167,7 @@ class Rows {
   }
 
   #fit(shape: Shape, id: number, inexactId?: number): Feed {
-    const row = membersOf(shape)
+    const row = membersOf(shape, [...this.#history.ranks.values()].includes(id))
     const renamed = withRenamesUpTo(this.#history, this.columns, row, id)
     const { columns, feed } = evolve(renamed, row, id, inexactId)
     if (columns.schema !== this.columns.schema) {
@@ -182,6 +189,8 @@ class Conversion {
   readonly #tools: ConvertTools
   readonly #codecs = new Map<SchemaSource, Codecs | PayloadError>()
   readonly #plain: PlainJson
+  /** The ids of the versions with aliases that no row of this job has had. */
+  readonly #unmarked: Set<number>
   readonly #stepsEnd = stepsSpent() + STEPS_MAX
 
   constructor(job: ConvertJob, tools: ConvertTools) {
@@ -189,8 +198,10 @@ class Conversion {
     this.#tools = tools
     this.#plain = new PlainJson(job.versions ?? [], (source) => this.#codecsOf(source).codec())
     const { renames: versions = [], ranks = new Map<number, number>() } = job
+    const aliased = [...versions, ...(job.versions ?? []).filter(hasAliases)].map(idOf)
+    this.#unmarked = new Set(aliased.filter((id) => !job.withdrawn?.has(id)))
     const history = { versions, ranks, compile: (source: SchemaSource) => this.#codecsOf(source) }
-    this.rows = new Rows(job.columns, tools, history)
+    this.rows = new Rows(withWithdrawn(job.columns, job.withdrawn ?? new Set()), tools, history)
     this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools, history)
   }
 
@@ -238,23 +249,32 @@ class Conversion {
     if (source === null) {
       throw new PayloadError(`names the schema ${key}, which the registry does not have`)
     }
+    if (source.refusal !== undefined) this.#doubt('context')
     const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
-    const id = typeof key === 'number' ? key : idOf(source)
+    takeDoubt()
     const typed = codec.read(payloadView)
-    this.rows.add(partition, record, typed.shape, typed.value, this.#rankOf(id))
-    if (codec.doubt) this.rows.columns = withTypeDoubt(this.rows.columns, codec.doubt)
+    this.#add(partition, record, typed, typeof key === 'number' ? key : idOf(source))
+    this.#doubt(codec.doubt)
+  }
+
+  #add(partition: number, record: BatchRecord, { shape, value }: Typed, id: number): void {
+    const doubt = takeDoubt()
+    this.rows.add(partition, record, shape, value, this.#job.ranks?.get(id) ?? id)
+    this.#doubt(doubt)
+    if (this.#unmarked.delete(id)) this.rows.columns = withUsed(this.rows.columns, id)
+  }
+
+  #doubt(doubt: Doubt | undefined): void {
+    if (doubt) this.rows.columns = withTypeDoubt(this.rows.columns, doubt)
   }
 
   #convertJson(partition: number, record: BatchRecord, text: string): void {
     if (this.#job.versions === undefined) this.wanted.add(VERSIONS)
     if (this.wanted.size > 0) return
-    const [{ shape, value, source }, doubts] = this.#plain.read(text)
-    this.rows.add(partition, record, shape, value, this.#rankOf(idOf(source)))
+    takeDoubt()
+    const [fit, doubts] = this.#plain.read(text)
+    this.#add(partition, record, fit, idOf(fit.source))
     for (const path of doubts) this.rows.columns = withDoubt(this.rows.columns, path)
-  }
-
-  #rankOf(id: number): number {
-    return this.#job.ranks?.get(id) ?? id
   }
 
   /** In a topic with schemas, a value without one is a mistake, unless the table began as text. */
@@ -267,7 +287,9 @@ class Conversion {
   #codecsOf(source: SchemaSource): Codecs {
     let codecs = this.#codecs.get(source)
     if (codecs === undefined) {
-      codecs = orRefusal(() => this.#tools.compile(source))
+      const { withdrawn, origins } = this.#job
+      const own = withdrawn?.has(idOf(source)) ? withoutAliases(source) : source
+      codecs = orRefusal(() => this.#tools.compile(own, origins?.decimalForm))
       this.#codecs.set(source, codecs)
     }
     if (codecs instanceof PayloadError) throw codecs

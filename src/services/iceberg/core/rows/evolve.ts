@@ -18,8 +18,25 @@ import { PARTITION_FIELD } from '../format/metadata.ts'
 import { adopted, asFirstRules } from './first-rules.ts'
 import { conversionOf, formOf, holding, isSame, labelOf, meaningOf } from './forms.ts'
 import { itemOf, primitiveOf, type Form } from './forms.ts'
-import { columnName, isStranded, isText, match, namesOf, renamer, updated } from './identity.ts'
-import { COLUMNS_MAX, asBranch, tooWide, type Member, type Row, type Source } from './source.ts'
+import {
+  columnName,
+  isOwned,
+  isStranded,
+  isText,
+  match,
+  namesOf,
+  renamer,
+  updated,
+} from './identity.ts'
+import {
+  COLUMNS_MAX,
+  asBranch,
+  tooWide,
+  topFieldsOf,
+  type Member,
+  type Row,
+  type Source,
+} from './source.ts'
 
 /** How a writer's values reach a column. It stays valid as the table evolves. */
 export interface Feed {
@@ -279,16 +296,18 @@ class Evolution {
 }
 
 /** A top-level record and the same record as a branch of a top-level union share their columns. */
-function topMembers({ fields }: Columns, { members, whole }: Row): readonly Member[] {
+function topMembers({ fields }: Columns, { members, whole, isVersion }: Row): readonly Member[] {
   const top = fields[0] ?? []
-  const isSpread = ({ members: own }: Source): boolean =>
-    own?.[0]?.owners.some((owner) => top.some(({ owners }) => owners.includes(owner))) === true
+  const isSpread = (source: Source): boolean => {
+    const [first] = topFieldsOf(source)
+    return first !== undefined && top.some((field) => isOwned(field, first))
+  }
   if (whole.source.form === 'union') {
     const branches = whole.source.members ?? []
     const spread = branches.filter(({ source }) => source.form === 'struct' && isSpread(source))
     if (spread.length === 0) return members
     const lifted = spread.flatMap(({ pick, source }) =>
-      (source.members ?? []).map((member) => ({
+      topFieldsOf(source).map((member) => ({
         ...member,
         pick: (value: Value) => (pick(value) === null ? null : member.pick(pick(value))),
       })),
@@ -302,7 +321,15 @@ function topMembers({ fields }: Columns, { members, whole }: Row): readonly Memb
   const value = top.find(({ name, owners }) => name === whole.name && owners.length === 0)
   const union = value?.columns.find(({ meaning }) => meaning === 'union')
   const branches = (union && fields[union.id]) ?? []
-  return match(branches, [asBranch(whole.source)], 0).size > 0 ? [whole] : members
+  const branch = asBranch(whole.source)
+  const found = match(branches, [isVersion ? branch : { ...branch, aliases: [] }], 0)
+  if (found.size > 0) return [whole]
+  // Avro reads a subject's earlier version with a record that has moved to another namespace.
+  const isMoved = ({ owners }: Identity): boolean =>
+    isVersion && owners.includes(members[0]?.owners[0] ?? '')
+  const former = new Set(top.filter(isMoved).map(({ records }) => records?.[0] ?? ''))
+  if (former.size !== 1) return members
+  return members.map((member) => ({ ...member, records: member.records?.concat(...former) }))
 }
 
 function run(evolution: Evolution, columns: Columns, row: Row): Evolved {

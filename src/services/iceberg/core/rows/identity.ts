@@ -31,8 +31,10 @@ const wasCalled = (field: Identity, name: string): boolean => endOf(field, name)
 const rivalsOf = ({ owners }: Identity, member: Member): string[] =>
   owners.filter((owner) => formatOf(owner) === formatOf(member.owners[0]))
 
-const isOwned = (field: Identity, { owners }: Member): boolean =>
-  owners.some((owner) => field.owners.includes(owner))
+/** Whether a member is of a field's record. Only top-level records differ by their namespaces. */
+export const isOwned = (field: Identity, { owners, records }: Member): boolean =>
+  owners.some((owner) => field.owners.includes(owner)) &&
+  (records?.some((name) => field.records?.includes(name) ?? true) ?? true)
 
 /** Whether a name may decide. The first rules let all Avro records share their columns. */
 function isOpenTo(field: Identity, member: Member): boolean {
@@ -142,6 +144,9 @@ export function updated(
     name: isRenamed ? name : field.name,
     former: [...former].slice(0, NAMES_MAX),
     owners: [...owners].slice(0, NAMES_MAX),
+    ...(member.records && {
+      records: [...new Set([...(field.records ?? []), ...member.records])].slice(0, NAMES_MAX),
+    }),
     firstId: field.firstId === 0 || id === 0 ? field.firstId || id : Math.min(field.firstId, id),
     lastId: Math.max(field.lastId, id),
     ...(member.spillOf !== undefined && { spillOf: shortened(member.spillOf) }),
@@ -188,12 +193,14 @@ export const isStranded = (other: Identity, field: Identity, member: Member, id:
  */
 export function namesOf(fields: readonly Identity[]): Map<Identity, string> {
   const names = new Map<Identity, string>()
-  const holder = ({ owners }: Identity): string => holderOf(owners[0])
+  const holder = ({ owners, records }: Identity): string => records?.[0] ?? holderOf(owners[0])
   for (const [name, twins] of Map.groupBy(fields, (field) => columnName(field.name))) {
     const holders = Map.groupBy(twins, holder)
     const isShared = holders.size - (holders.has('') ? 1 : 0) > 1
     for (const [owner, own] of holders) {
-      const stem = isShared && owner !== '' ? `${name}__${simpleName(owner)}` : name
+      const namesakes = [...holders.keys()].filter((key) => simpleName(key) === simpleName(owner))
+      const label = namesakes.length > 1 && own[0]?.records ? columnName(owner) : simpleName(owner)
+      const stem = isShared && owner !== '' ? `${name}__${label}` : name
       const newest = own.reduce((a, b) => (b.lastId >= a.lastId ? b : a))
       for (const field of own) {
         const [first = ''] = field.owners

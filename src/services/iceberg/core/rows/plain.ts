@@ -2,7 +2,8 @@
 // the version that was the latest then, but nothing records which one that was.
 //
 // The version that changes the text least wins, and of equal ones the newest. If another version
-// rounds no more and gives a field another value, that field is in doubt.
+// rounds no more and gives a field another value, that field is in doubt. A version that declares
+// more of the members comes before all that, so a dropped property keeps its column.
 import { must } from '../../../../base/assert.ts'
 import { budgeted } from '../../../schemas/core/codec/budget.ts'
 import {
@@ -12,7 +13,7 @@ import {
   type Typed,
 } from '../../../schemas/core/codec/codec.ts'
 import { utf8Bytes } from '../../../schemas/core/codec/cursor.ts'
-import { parseDigits, stringify } from '../../../schemas/core/codec/exact-json.ts'
+import { checkMembers, parseDigits, stringify } from '../../../schemas/core/codec/exact-json.ts'
 import { CHANGED, withLoss } from '../../../schemas/core/codec/json-in.ts'
 import { valueToJson } from '../../../schemas/core/codec/json-out.ts'
 import type { Field, Shape, Value } from '../../../schemas/core/shape.ts'
@@ -22,6 +23,7 @@ import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 interface Fit extends Typed {
   readonly source: SchemaSource
   readonly loss: number
+  readonly undeclared: number
 }
 
 /** Texts by the path of their field. */
@@ -79,6 +81,20 @@ function addTypes(paths: Paths, shape: Shape, path: string, seen: Map<Shape, str
   return paths
 }
 
+/** Counts the members of a value that its JSON Schema does not declare. */
+function undeclaredIn(shape: Shape, value: Value): number {
+  const parts = value as Value[]
+  if (value === null) return 0
+  if (shape.kind === 'optional') return undeclaredIn(shape.of, value)
+  let count = 0
+  if ('of' in shape) for (const item of parts.values()) count += undeclaredIn(shape.of, item)
+  for (const [at, field] of shape.kind === 'record' ? shape.fields.entries() : []) {
+    const own = parts[at] ?? null
+    count += field.spillOf === '' && own instanceof Map ? own.size : undeclaredIn(field.shape, own)
+  }
+  return count
+}
+
 const differing = (a: Paths, b: Paths): string[] =>
   [...a].flatMap(([path, text]) => ((b.get(path) ?? text) === text ? [] : path))
 
@@ -88,7 +104,7 @@ export class PlainJson {
   retries = 0
   readonly #versions: readonly SchemaSource[]
   readonly #codecOf: (source: SchemaSource) => Codec
-  readonly #rivals = new Map<SchemaSource, SchemaSource[]>()
+  readonly #rivals = [0, 1].map(() => new Map<SchemaSource, SchemaSource[]>())
   readonly #types = new Map<SchemaSource, Paths>()
 
   /** `versions` come from `lastVersions`. `codecOf` throws PayloadError. */
@@ -110,12 +126,14 @@ export class PlainJson {
   }
 
   #choose(first: Fit, text: string): readonly [Fit, string[]] {
-    const rivals = this.#rivalsOf(first.source)
+    const rivals = this.#rivalsOf(first.source, first.undeclared > 0)
     if (rivals.length === 0) return [first, []]
     this.retries += rivals.length
     const others = rivals.map((source) => this.#fit(source, text))
     const fits = [first, ...others.flatMap((fit) => (fit instanceof PayloadError ? [] : fit))]
-    const best = fits.reduce((a, b) => (b.loss < a.loss ? b : a))
+    const best = fits.reduce((a, b) =>
+      (b.undeclared - a.undeclared || b.loss - a.loss) < 0 ? b : a,
+    )
     const valuesOf = ({ shape, value }: Fit): Paths => addValues(new Map(), shape, value, '')
     const roundings = ({ loss }: Fit): number => Math.floor(loss / CHANGED)
     const close = fits.filter((fit) => fit !== best && roundings(fit) === roundings(best))
@@ -129,18 +147,25 @@ export class PlainJson {
       const [payload, loss] = withLoss(() =>
         source.type === 'JSON' ? utf8Bytes(text) : codec.fromJson(text),
       )
-      return { ...codec.read(payload), source, loss }
+      const { shape, value } = codec.read(payload)
+      const isJson = source.type === 'JSON'
+      if (!isJson) checkMembers(text, JSON.parse(text))
+      return { shape, value, source, loss, undeclared: isJson ? undeclaredIn(shape, value) : 0 }
     })
   }
 
-  /** Returns the later entries of the versions that could give one of its fields another value. */
-  #rivalsOf(source: SchemaSource): SchemaSource[] {
+  /** Returns the later entries of the versions that give a field another value, or add a field. */
+  #rivalsOf(source: SchemaSource, wantsFields: boolean): SchemaSource[] {
+    const [own, known] = [this.#typesOf(source), this.#rivals[Number(wantsFields)]]
+    const isRival = (other: Paths): boolean =>
+      differing(own, other).length > 0 ||
+      (wantsFields && [...other.keys()].some((at) => !own.has(at)))
     const rivals =
-      this.#rivals.get(source) ??
+      known?.get(source) ??
       this.#versions
         .slice(this.#versions.indexOf(source) + 1)
-        .filter((other) => differing(this.#typesOf(source), this.#typesOf(other)).length > 0)
-    this.#rivals.set(source, rivals)
+        .filter((other) => isRival(this.#typesOf(other)))
+    known?.set(source, rivals)
     return rivals
   }
 

@@ -1,9 +1,19 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
-import { DOUBTS } from '../../../schemas/core/codec/codec.ts'
-import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText, idsOf } from '../format/columns.ts'
+import { DOUBTS, type Doubt } from '../../../schemas/core/codec/doubts.ts'
+import {
+  FIRST_COLUMNS,
+  HAS_TEXT,
+  NEWEST,
+  RECORD_COLUMNS,
+  RULES,
+  holdsText,
+  idsOf,
+} from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
+import { AUDITED_RULES, staleReasons, usedIn } from './history.ts'
+import { isText } from './identity.ts'
 import { shortened } from './source.ts'
 
 /** The most fields that a list of reasons or notes names. */
@@ -117,12 +127,12 @@ export const splitFields = (
     }),
   )
 
-/** Returns a clause if the first rules have written values. */
+/** Returns clauses if earlier rules, or a withdrawn version, may have caused wrong values. */
 export function olderRows(columns: Columns): string[] {
   const hasOne = columns.schema.fields.length === RECORD_COLUMNS.length + 1
-  const isText = hasOne && holdsText(columns) && !(NEWEST in columns.aliases)
+  const isPlain = hasOne && holdsText(columns) && !(NEWEST in columns.aliases)
   const old = 'an older release has written rows, which may have wrong values or be dead letters'
-  return columns.rules >= RULES || isText ? [] : [old]
+  return columns.rules >= AUDITED_RULES || isPlain ? staleReasons(columns) : [old]
 }
 
 /** Says why a rebuild would correct or improve a table. Each reason is a clause for an operator. */
@@ -149,7 +159,7 @@ const doubtsOf = ({ aliases }: Columns): string[] =>
 const TYPE_DOUBT = 'type/'
 
 /** Remembers that a row's writer may have meant another type. */
-export const withTypeDoubt = (columns: Columns, doubt: keyof typeof DOUBTS): Columns =>
+export const withTypeDoubt = (columns: Columns, doubt: Doubt): Columns =>
   TYPE_DOUBT + doubt in columns.aliases
     ? columns
     : { ...columns, aliases: { ...columns.aliases, [TYPE_DOUBT + doubt]: 1 } }
@@ -166,6 +176,21 @@ export const doubtfulFields = (columns: Columns, names: Names = null): string[] 
       .map((path) => printable(path))
       .map((path) => `plain JSON fits versions of the schema with different values of ${path}`),
   )
+
+/** Says which of the names that a query mentions fit several fields. Each entry is a clause. */
+export function ambiguousNames(columns: Columns, names: Names): string[] {
+  const all = fieldsOf(columns, null).filter(({ field }) => !isText(field))
+  const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())]
+  return bounded(
+    twins.flatMap(([path, same]) => {
+      const name = same[0]?.field.name.toLowerCase()
+      const isUsed = names?.some((one) => one.toLowerCase() === name) ?? true
+      const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
+      if (same.length === 1 || !isUsed || !hasPlain) return []
+      return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
+    }),
+  )
+}
 
 const textRows = (columns: Columns): string[] =>
   holdsText(columns) && columns.schema.fields.length > RECORD_COLUMNS.length + 1
@@ -190,7 +215,12 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
       if (field.columns.length === 1 || isJoinable) return notes
       return [...notes, `no type holds all values of ${path}, so they are in ${listed(seen)}`]
     }),
-  ).concat(doubtfulTypes(columns), doubtfulFields(columns, names), textRows(columns))
+  ).concat(
+    ambiguousNames(columns, names),
+    doubtfulTypes(columns),
+    doubtfulFields(columns, names),
+    textRows(columns),
+  )
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table
@@ -253,8 +283,29 @@ export function columnsForRebuild(table: Columns): Columns {
     })
     return named(fields[parentId], types, parentId === 0)
   }
-  const columns = [...RECORD_COLUMNS, ...keptColumns(0, table.schema.fields)]
+  const isStale = staleReasons(table).length > 0
+  const columns = [...RECORD_COLUMNS, ...(isStale ? [] : keptColumns(0, table.schema.fields))]
   const schema = { ...table.schema, 'schema-id': table.schema['schema-id'] + 1, fields: columns }
-  const aliases = holdsText(table) ? { [HAS_TEXT]: 1 } : {}
+  const aliases = { ...usedIn(table), ...(holdsText(table) && { [HAS_TEXT]: 1 }) }
   return { ...table, schema, lastId, aliases, fields, rules: RULES }
+}
+
+/** Returns the primitive columns whose values a rebuild must keep, with their fields' paths. */
+export function lastingColumns(table: Columns, rebuilt: Columns): Map<number, string> {
+  const kept = new Set(table.rules < AUDITED_RULES ? [] : idsOf(rebuilt.schema))
+  const lasting = new Map<number, string>()
+  const visit = (parentId: number, columns: readonly Column[], at: string): void => {
+    const fields = table.fields[parentId] ?? []
+    if (fields.some((field) => field.isMixed ?? field.isStranded)) return
+    const split = fields.flatMap((field) => (field.columns.length > 1 ? field.columns : []))
+    for (const { id, name, type } of columns) {
+      if (id <= FIRST_COLUMNS.lastId || split.some((one) => one.id === id)) continue
+      const [inner, path] = [structOf(type, id), at + printable(name)]
+      const own = [id, ...idsOf(type)].filter((one) => kept.has(one))
+      if (inner !== null) visit(...inner, `${path}.`)
+      else for (const one of own) lasting.set(one, path)
+    }
+  }
+  visit(0, table.schema.fields, '')
+  return lasting
 }

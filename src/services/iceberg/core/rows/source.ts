@@ -26,6 +26,8 @@ export interface Member {
   readonly aliases: readonly string[]
   /** `avro:Record` for each name of its record, or `protobuf:package.Message.number`. */
   readonly owners: readonly string[]
+  /** For a field of a top-level Avro record: the full names of that record. */
+  readonly records?: readonly string[] | undefined
   /** See `Field`. */
   readonly spillOf?: string | undefined
   /** Takes the member's value from that of its parent. */
@@ -49,6 +51,8 @@ export interface Row {
   readonly members: readonly Member[]
   /** The value as one field, `value`. */
   readonly whole: Member
+  /** Whether its schema is a version of the topic's subject. */
+  readonly isVersion: boolean
 }
 
 const ITEMS: Readonly<Partial<Record<Shape['kind'], Item>>> = {
@@ -188,10 +192,17 @@ function fittingSource(shape: Shape, depthMax: number): Source {
 }
 
 /** Returns the top-level fields of a shape. */
-export function membersOf(shape: Shape): Row {
+export function membersOf(shape: Shape, isVersion = false): Row {
   const source = fittingSource(shape, DEPTH_MAX)
   const owners = shape === TEXT ? [TEXT_OWNER] : []
   const whole: Member = { name: 'value', aliases: [], owners, pick: (value) => value, source }
-  if (source.form === 'null') return { members: [], whole }
-  return { members: source.form === 'struct' ? (source.members ?? []) : [whole], whole }
+  if (source.form === 'null') return { members: [], whole, isVersion }
+  return { members: source.form === 'struct' ? topFieldsOf(source) : [whole], whole, isVersion }
+}
+
+/** Returns the fields of a record that a row, or a branch of its union, consists of. */
+export function topFieldsOf({ shape, members = [] }: Source): Member[] {
+  const isAvro = shape.kind === 'record' && members[0]?.owners[0]?.startsWith('avro:')
+  const records = isAvro ? [shape.name, ...(shape.aliases ?? [])].map(shortened) : undefined
+  return members.map((member) => ({ ...member, records }))
 }

@@ -1,5 +1,5 @@
-// Lets columns learn from versions of the subject whose records they have not seen. Such a version
-// can be the only one with an alias, or give a name to another field. It changes no column's type.
+// Lets columns learn from versions of the subject whose records they have not seen yet. Such a
+// version can be the only one with an alias. It changes no column's type. history.ts selects them.
 import { orRefusal, type Codecs } from '../../../schemas/core/codec/codec.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Columns } from '../format/columns.ts'
@@ -15,10 +15,6 @@ export interface History {
   readonly compile: (source: SchemaSource) => Codecs
 }
 
-/** Whether a version can rename a field that has no number. */
-export const hasAliases = ({ type, text, references }: SchemaSource): boolean =>
-  type === 'AVRO' && [{ text }, ...references].some((each) => each.text.includes('"aliases"'))
-
 const rankOf = ({ ranks }: History, { id = 0 }: Version): number => ranks.get(id) ?? id
 
 /** Only the records and messages that the columns hold count. A bad version is passed over. */
@@ -31,7 +27,7 @@ function learn(history: History, first: Columns, versions: Version[], lesson: Le
       const codecs = history.compile(version)
       const places = codecs.hasIndexes ? [...holders].map((name) => codecs.indexesOf(name)) : [[0]]
       for (const indexes of places.filter((each) => each !== null)) {
-        const row = membersOf(codecs.codec(indexes).shape)
+        const row = membersOf(codecs.codec(indexes).shape, true)
         const owners = row.members[0]?.owners ?? []
         if (!(owners[0] ? owners.map(holderOf) : ['']).some((name) => holders.has(name))) continue
         columns = informed(columns, row, rankOf(history, version), lesson)
@@ -62,10 +58,23 @@ export function withRenamesUpTo(
   return informed(learn(history, columns, between, 'names'), row, rank, 'names')
 }
 
-/** Applies the renames, and adds the fields, of all versions up to the latest. */
-export function withAllVersions(history: History, columns: Columns): Columns {
-  const latest = history.versions[0]?.version ?? 0
-  const versions = history.versions.filter(({ version }) => version <= latest)
-  versions.sort((a, b) => a.version - b.version)
-  return learn(history, columns, versions, 'fields')
+/** Adds the fields of all versions, but of none that would rename a column without `mayRename`. */
+export function withAllVersions(
+  history: History,
+  first: Columns,
+  mayRename: (version: Version) => boolean,
+): Columns {
+  const namesOf = ({ fields }: Columns): string[] =>
+    Object.values(fields).flatMap((all) =>
+      all.map(({ columns, name, isStranded }) => `${columns[0]?.id} ${name} ${isStranded}`),
+    )
+  const keepsNames = (before: Columns, after: Columns): boolean =>
+    new Set([...namesOf(before), ...namesOf(after)]).size === namesOf(after).length &&
+    before.schema.fields.every(({ name }, at) => after.schema.fields[at]?.name === name)
+  return history.versions
+    .toSorted((a, b) => a.version - b.version)
+    .reduce((columns, version) => {
+      const next = learn(history, columns, [version], 'fields')
+      return mayRename(version) || keepsNames(columns, next) ? next : columns
+    }, first)
 }

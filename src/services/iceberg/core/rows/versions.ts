@@ -14,6 +14,7 @@ const RANK_STEP = 2 ** -12
 export interface Version extends SchemaSource {
   readonly version: number
   readonly id?: number
+  readonly isDeleted?: boolean
 }
 
 /** The characters of a schema and its references. */
@@ -22,18 +23,15 @@ export const lengthOf = ({ text, references }: SchemaSource): number =>
 
 /**
  * Returns the last versions of a subject: the latest, the older ones, and then newer ones that are
- * soft-deleted. `find` must find those too, and defaults to the latest. `known` is an
- * earlier result.
+ * soft-deleted. `find` must find those too, and defaults to the latest.
  */
 export async function lastVersions(
   find: (version?: number) => Promise<Version | null>,
-  known: readonly Version[] = [],
 ): Promise<Version[]> {
   const latest = await find()
   if (latest === null) return []
-  const isKnown = known[0]?.version === latest.version && known[0].id === latest.id
-  const versions = isKnown ? known.filter(({ version }) => version <= latest.version) : [latest]
-  const first = isKnown ? Infinity : Math.max(1, latest.version - VERSIONS_MAX + 1)
+  const versions = [latest]
+  const first = Math.max(1, latest.version - VERSIONS_MAX + 1)
   let length = 0
   const add = async (at: number): Promise<boolean> => {
     const found = await find(at)
@@ -45,6 +43,35 @@ export async function lastVersions(
   for (let at = latest.version - 1; at >= first && length < LENGTH_MAX; at--) await add(at)
   for (let at = latest.version + 1; length < LENGTH_MAX && (await add(at));) at++
   return versions
+}
+
+/** The versions of a topic's subject, and of its namesakes in the contexts that records use. */
+export class Subjects {
+  /** The result of `lastVersions` in the topic's own context. */
+  readonly own: readonly Version[]
+  readonly #others = new Map<string, readonly Version[]>()
+
+  constructor(own: readonly Version[]) {
+    this.own = own
+  }
+
+  /** The topic's own comes last. */
+  get all(): (readonly Version[])[] {
+    return [...this.#others.values(), this.own]
+  }
+
+  /** Adds the subjects of schemas that were found by id. `load` gets the prefix of a context. */
+  async add(
+    sources: Iterable<(SchemaSource & { readonly id?: number }) | null>,
+    load: (context: string) => Promise<readonly Version[]>,
+  ): Promise<void> {
+    for (const source of sources) {
+      const context = source?.context ?? ''
+      if (context === '' || this.#others.has(context)) continue
+      if (!this.own.some(({ id }) => id === source?.id))
+        this.#others.set(context, await load(context))
+    }
+  }
 }
 
 /**

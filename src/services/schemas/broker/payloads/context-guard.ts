@@ -13,9 +13,9 @@ import { errorOutcome, type Outcome } from '../../../../cluster/decision.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../../cluster/topic-name.ts'
 import { schemaContextOf } from '../../../../config/resources/schema-rules.ts'
-import { UNCOMMITTED } from '../../../../ports/upstream.ts'
-import { DEFAULT_PREFIX, contextOf, qualified, topicPrefix } from '../../ports/contexts.ts'
+import { DEFAULT_PREFIX, contextOf, qualified, topicOf, topicPrefix } from '../../ports/contexts.ts'
 import type { SchemaRegistry, Schemas, SchemaSource } from '../../ports/schemas.ts'
+import { hasRecords } from '../needs.ts'
 
 const SETTING = 'confluent.schema.validation.context.name'
 const BROKER = { may: () => true, check: () => undefined, changed: () => Promise.resolve() }
@@ -32,22 +32,24 @@ const prefixOf = (value: string | null | undefined): string =>
 const contentOf = (source: SchemaSource | null): string =>
   JSON.stringify([source?.type, source?.text, source?.references])
 
-async function hasRecords({ log }: ContextGuardDeps, topic: TopicImage): Promise<boolean> {
-  for (const partition of topic.partitions.keys()) {
-    const { start, end } = await log.bounds({ topic: topic.name, partition }, UNCOMMITTED)
-    if (start < end) return true
-  }
-  return false
+/** Lists the versions of a subject or the subjects with a prefix, also the soft-deleted ones. */
+async function list<T>(
+  { schemas }: ContextGuardDeps,
+  route: string,
+  subject: string,
+): Promise<T[]> {
+  const query = { deleted: ['true'], subjectPrefix: [subject] }
+  const { code, text } = await schemas.serve(
+    { route, subject: route.includes('{') ? subject : '', item: '', query, body: '' },
+    BROKER,
+  )
+  return code === 0 ? (JSON.parse(text) as T[]) : []
 }
 
-/** Returns the ids of a subject's versions, including the soft-deleted ones. */
-async function idsOf({ schemas }: ContextGuardDeps, subject: string): Promise<number[]> {
-  const route = 'GET /subjects/{subject}/versions'
-  const request = { route, subject, item: '', query: { deleted: ['true'] }, body: '' }
-  const { code, text } = await schemas.serve(request, BROKER)
+async function idsOf(deps: ContextGuardDeps, subject: string): Promise<number[]> {
   const ids: number[] = []
-  for (const version of code === 0 ? (JSON.parse(text) as number[]) : []) {
-    ids.push((await schemas.bySubject(subject, version, true))?.id ?? 0)
+  for (const version of await list<number>(deps, 'GET /subjects/{subject}/versions', subject)) {
+    ids.push((await deps.schemas.bySubject(subject, version, true))?.id ?? 0)
   }
   return ids
 }
@@ -69,15 +71,16 @@ async function faultOf(
       (from !== '' || (rule.isChecked && to !== DEFAULT_PREFIX)),
   )
   if (isOpen) return 'with its subject name strategy the ids cannot be compared'
-  const names = [`${topic.name}-value`, `${topic.name}-key`]
   const [before, after] = [from || topic.name, to || topic.name]
-  for (const subject of [from, to].flatMap((at) => names.map((name) => qualified(at, name)))) {
+  const isOwn = (subject: string): boolean => topicOf(subject) === topic.name
+  const all = (await list<string>(deps, 'GET /subjects', `:*:${topic.name}-`)).filter(isOwn)
+  const within = (prefix: string): string[] =>
+    all.filter((subject) => contextOf(subject) === qualified(prefix, ''))
+  // The first context that a topic names says which of its namesakes the writers have used.
+  for (const subject of within(to).length > 0 ? [from, to].flatMap(within) : all) {
     for (const id of await idsOf(deps, subject)) {
       const owners = await schemas.ownersOf(id, before)
-      const isUsed = owners.some(({ subject: at }) =>
-        names.includes(at.slice(contextOf(at).length)),
-      )
-      if (!isUsed) continue
+      if (!owners.some((owner) => isOwn(owner.subject))) continue
       const [a, b] = [await schemas.byId(id, before), await schemas.byId(id, after)]
       if (contentOf(a) !== contentOf(b)) return `the id ${id} would no longer name the same schema`
     }

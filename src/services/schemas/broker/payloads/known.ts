@@ -4,7 +4,7 @@ import type { Clock } from '../../../../ports/clock.ts'
 import type { SchemaKey } from '../../core/codec/framing.ts'
 import type { Owner, RegisteredSchema, Schemas } from '../../ports/schemas.ts'
 import { Recent } from './recent.ts'
-import { lengthOf } from './tasks.ts'
+import { lengthOf, type Task } from './tasks.ts'
 
 /** The time until a deleted version is refused. */
 const OWNERS_FRESH_MS = 5_000
@@ -29,6 +29,7 @@ export class Known {
   /** The id of each subject's latest version. */
   readonly latest: Recent<string, number | null>
   readonly #schemas: Schemas
+  readonly #revision: Recent<null, number>
   /** A GUID has an entry of its own, because it outlives the id of a deleted schema. */
   readonly #owners: Recent<string, readonly Owner[]>
   readonly #sources = new Map<string, RegisteredSchema>()
@@ -38,6 +39,7 @@ export class Known {
     this.registryId = registryId()
     this.era = era
     this.#schemas = schemas
+    this.#revision = new Recent(clock, LATEST_FRESH_MS, () => schemas.revision())
     this.#owners = new Recent(clock, OWNERS_FRESH_MS, (name) =>
       schemas.ownersOf(...(JSON.parse(name) as [SchemaKey, string])),
     )
@@ -54,9 +56,15 @@ export class Known {
     )
   }
 
-  /** Returns null for an unknown schema. See `Schemas` for `scope`. */
-  async source(key: SchemaKey, scope: string): Promise<RegisteredSchema | null> {
-    const cached = this.#sources.get(`${scope} ${key}`)
+  /** Returns the registry's present revision, or during an outage the last one. */
+  revision(): Promise<number> {
+    return this.#revision.currentOrLast(null).catch(() => -1)
+  }
+
+  /** Returns null for an unknown schema. */
+  async source(key: SchemaKey, { scope, revision }: Task): Promise<RegisteredSchema | null> {
+    const name = `${scope} ${revision} ${key}`
+    const cached = this.#sources.get(name)
     if (cached !== undefined) return cached
     const schemas = this.#schemas
     const source = await (typeof key === 'number'
@@ -68,7 +76,7 @@ export class Known {
       this.#sources.clear()
       this.#sourcesLength = 0
     }
-    this.#sources.set(`${scope} ${key}`, source)
+    this.#sources.set(name, source)
     this.#sourcesLength += length
     return source
   }

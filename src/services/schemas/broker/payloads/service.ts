@@ -117,6 +117,7 @@ export class PayloadService {
     const task = {
       kind: 'admit',
       era,
+      decimalForm: this.#deps.originsOf(name).decimalForm,
       scope,
       plans,
       decompressedMax: DECOMPRESSED_BYTES_MAX,
@@ -149,14 +150,17 @@ export class PayloadService {
     const schemas = new Map<SchemaKey, RegisteredSchema | null>()
     const { from, bytesMax } = request
     const scope = this.#deps.prefixOf(topic) || topic
+    const origins = this.#deps.originsOf(topic)
     const task = {
       kind: 'decode',
       scope,
+      revision: scope === topic && bytes.length > 0 ? await this.#current().revision() : undefined,
+      decimalForm: origins.decimalForm,
       era: this.#current().era,
       from,
       bytesMax,
       partition,
-      origins: this.#deps.originsOf(topic),
+      origins,
       decompressedMax: DECOMPRESSED_BYTES_MAX,
       schemas,
     } as const
@@ -197,7 +201,7 @@ export class PayloadService {
       if (outcome.missing.length === 0) return outcome
       let length = 0
       for (const key of outcome.missing) {
-        const source = await this.#current().source(key, task.scope)
+        const source = await this.#current().source(key, task)
         schemas.set(key, source)
         if (source !== null && (length += lengthOf(source)) > TASK_SCHEMAS_LENGTH_MAX) break
         // An unknown schema ends a validation.

@@ -25,6 +25,10 @@ export type Task = {
   readonly era: number
   /** Selects the context of the ids. See `Schemas`. */
   readonly scope: string
+  /** The registry's, if the scope is a topic, whose ids must be resolved again after a change. */
+  readonly revision?: number | undefined
+  /** See `compileCodecs`. */
+  readonly decimalForm?: string | undefined
   readonly decompressedMax: number
   /** The schemas that the worker has asked for. Null is one that is unknown or forbidden. */
   readonly schemas: ReadonlyMap<SchemaKey, RegisteredSchema | null>

@@ -131,18 +131,21 @@ export class PayloadWorker {
     return { missing: [...run.missing], uses: run.uses, refusal, batches }
   }
 
-  #compiled({ schemas, era, scope }: Task, key: SchemaKey): Compiled | null | undefined {
+  #compiled(
+    { schemas, era, scope, revision, decimalForm }: Task,
+    key: SchemaKey,
+  ): Compiled | null | undefined {
     if (era !== this.#era) this.#forget()
     this.#era = era
     const source = schemas.get(key)
-    const name = `${scope} ${key}`
+    const name = `${scope} ${revision} ${decimalForm} ${key}`
     if (source === null || source === undefined || this.#cache.has(name)) {
       return source === null ? null : this.#cache.get(name)
     }
     let codecs: Compiled['codecs']
     let length = lengthOf(source)
     try {
-      codecs = compileCodecs(source)
+      codecs = compileCodecs(source, decimalForm)
       if (source.type === 'JSON') length += STATE_LENGTH * (codecs.codec().patternStates?.() ?? 0)
     } catch (error) {
       if (!(error instanceof SchemaError)) throw error

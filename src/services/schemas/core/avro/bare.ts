@@ -1,8 +1,9 @@
 // Reads a payload whose whole schema is `bytes` with a logical type, usually a decimal.
 // Confluent's serializers write it bare. Release 0.3.0 put Avro's length before it, and nothing
-// marks which form a record has. A payload that is valid in one form only is read in that form.
+// marks which form a record has. Unless its topic says, a payload is read in its one valid form.
 // One that is valid in both has no value, only a text with both readings.
 import { concatBytes } from '../../../../base/bytes.ts'
+import { DECIMAL_SETTING } from '../../ports/origins.ts'
 import { PayloadError, orRefusal, type Codec } from '../codec/codec.ts'
 import { Cursor } from '../codec/cursor.ts'
 import { oddRoot } from '../codec/meaning.ts'
@@ -30,7 +31,7 @@ export function bareOrSized(bare: Codec, sized: Codec): Codec {
     'as release 0.3.0 encoded it'
   const certain = (payload: Uint8Array): Codec => {
     const codec = formOf(payload)
-    if (codec === null) throw new PayloadError(`is ${readings(payload)}`)
+    if (codec === null) throw new PayloadError(`is ${readings(payload)}; set ${DECIMAL_SETTING}`)
     return codec
   }
   return {

@@ -12,6 +12,7 @@ import {
   PRECISION_MAX,
   decimalMeaning,
   fromBytes,
+  integerOf,
   unscaledOf,
   type Scaled,
 } from '../codec/decimals.ts'
@@ -158,7 +159,7 @@ function meaningOf(shape: Shape, { precision, scale, connect }: Logical): Meanin
     return /^(int|long|date|time)/.test(shape.kind) ? countMeaning(connect?.name) : undefined
   }
   // Connect also writes the scales that Avro forbids.
-  const places = Number(scale ?? connect?.scale)
+  const places = integerOf(Number.isInteger(scale) ? scale : connect?.scale)
   if (connect?.name !== CONNECT_DECIMAL || !Number.isInteger(places)) return undefined
   const read = (bytes: Uint8Array): Scaled | null => fromBytes(bytes, places)
   return decimalMeaning({ precision, scale: places }, read)
@@ -405,10 +406,11 @@ const BARE_BYTES: Wire = {
   write: (out, bytes: Uint8Array) => out.raw(bytes),
 }
 
-/** Returns the codec of a parsed schema. */
-export function avroCodec(type: AvroType): Codec {
+/** Returns the codec of a parsed schema. `decimalForm` is the topic's setting. */
+export function avroCodec(type: AvroType, decimalForm?: string): Codec {
   const usual = binaryCodec(new Compiler().wire(type))
   if (type.kind !== 'bytes') return usual
   const bare = binaryCodec(scalarWire(BARE_BYTES, type))
-  return type.logicalType === undefined ? bare : bareOrSized(bare, usual)
+  if (type.logicalType === undefined || decimalForm === 'bare') return bare
+  return decimalForm === 'sized' ? usual : bareOrSized(bare, usual)
 }

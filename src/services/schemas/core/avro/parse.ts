@@ -46,7 +46,8 @@ const logicalOf = ({ logicalType, precision, scale, ...rest }: Json): Logical =>
   ...connectOf(rest),
   ...(typeof logicalType === 'string' && { logicalType }),
   ...(typeof precision === 'number' && { precision }),
-  ...(typeof scale === 'number' && { scale }),
+  // Java ignores a decimal whose scale is no number.
+  ...(scale !== undefined && { scale: typeof scale === 'number' ? scale : NaN }),
 })
 
 /** Whether a default is a value of a type. `spend` is told the work, and may throw. */

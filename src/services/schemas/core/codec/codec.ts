@@ -3,6 +3,7 @@
 // only PayloadError.
 import { SchemaError } from '../limits.ts'
 import type { Shape, Value } from '../shape.ts'
+import type { Doubt } from './doubts.ts'
 
 /** The deepest nesting of records, lists and maps in a payload. Protobuf's parsers allow 100. */
 export const DEPTH_MAX = 100
@@ -48,16 +49,6 @@ export interface Typed {
   readonly value: Value
 }
 
-/** The reasons why a writer may have meant another type than a codec reads. Each is a clause. */
-export const DOUBTS = {
-  context:
-    'a schema id is read in the default context, but another has it too; ' +
-    'set confluent.schema.validation.context.name on the topic, to . for the default',
-  index:
-    'the index of a nested Protobuf message is read as Java writes it, but other clients may ' +
-    'have counted a map before it; declare the messages of records at the top level',
-} as const
-
 /** Converts the payloads of one type. A payload excludes the framing. */
 export interface Codec {
   /** The shape of a payload without odd values. */
@@ -67,7 +58,7 @@ export interface Codec {
   /** Whether the JSON of every payload is a string or null. */
   readonly isText: boolean
   /** Set if the framing could also name another type. */
-  readonly doubt?: keyof typeof DOUBTS
+  readonly doubt?: Doubt
   /** Counts the states of a JSON Schema's patterns, which can take more memory than its text. */
   readonly patternStates?: () => number
   /** Throws PayloadError unless the payload is valid. Reads also take some that are not. */

@@ -9,6 +9,7 @@ import { SchemaError } from '../limits.ts'
 import { protobufCodecs } from '../protobuf/codec.ts'
 import { parseProtobuf } from '../protobuf/parse.ts'
 import type { Codec, Codecs } from './codec.ts'
+import { NAME_CONTEXT } from './doubts.ts'
 
 const single = (codec: Codec): Codecs => ({
   hasIndexes: false,
@@ -26,9 +27,10 @@ function contested(codecs: Codecs): Codecs {
   return { ...codecs, codec }
 }
 
-function compile(source: SchemaSource): Codecs {
+function compile(source: SchemaSource, decimalForm?: string): Codecs {
+  if (source.refusal !== undefined) throw new SchemaError(`${source.refusal}; ${NAME_CONTEXT}`)
   try {
-    if (source.type === 'AVRO') return single(avroCodec(parseAvro(source)))
+    if (source.type === 'AVRO') return single(avroCodec(parseAvro(source), decimalForm))
     if (source.type === 'JSON') return single(jsonCodec(parseJsonSchema(source)))
     return protobufCodecs(parseProtobuf(source))
   } catch (cause) {
@@ -37,6 +39,11 @@ function compile(source: SchemaSource): Codecs {
   }
 }
 
-/** Throws SchemaError if the schema is malformed, or has a part that no codec supports. */
-export const compileCodecs = (source: SchemaSource): Codecs =>
-  source.isContested === true ? contested(compile(source)) : compile(source)
+/**
+ * Throws SchemaError if the schema is malformed, or has a part that no codec supports.
+ * `decimalForm` is the topic's setting.
+ */
+export function compileCodecs(source: SchemaSource, decimalForm?: string): Codecs {
+  const codecs = compile(source, decimalForm)
+  return source.isContested === true ? contested(codecs) : codecs
+}

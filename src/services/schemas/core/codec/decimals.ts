@@ -25,6 +25,12 @@ export function fromBytes(bytes: Uint8Array | null, scale: number): Scaled | nul
   return unscaled === null ? null : [unscaled, scale]
 }
 
+/** Reads a parameter of a connector, which is a number or its digits. Anything else is NaN. */
+export const integerOf = (given: unknown): number =>
+  typeof given === 'number' || (typeof given === 'string' && /^[+-]?\d+$/.test(given))
+    ? Number(given)
+    : NaN
+
 /** Reads a numeral. */
 export function fromText(text: string): Scaled | null {
   if (text.length > PRECISION_MAX || !isNumeral(text)) return null
@@ -72,7 +78,7 @@ export function decimalMeaning(
   declared: { readonly precision?: unknown; readonly scale?: unknown },
   read: (plain: never) => Scaled | null,
 ): Meaning {
-  const [precision, scale] = [Number(declared.precision), Number(declared.scale)]
+  const [precision, scale] = [integerOf(declared.precision), integerOf(declared.scale)]
   const hasPrecision = Number.isInteger(precision) && precision >= 1 && precision <= PRECISION_MAX
   const scaleMax = Math.max(USUAL_PRECISION, hasPrecision ? precision : 0)
   if (!Number.isInteger(scale) || scale > scaleMax || scale < -USUAL_PRECISION) {

@@ -3,6 +3,7 @@
 // hands over the source of each number.
 import { DEPTH_MAX, PayloadError } from './codec.ts'
 import { tooDeep } from './cursor.ts'
+import { noteDoubt } from './doubts.ts'
 import { exactOf } from './numbers.ts'
 
 /** A number whose digits a double may not hold. */
@@ -16,6 +17,8 @@ export class Digits {
 
 /** A double holds any 15 digits. */
 const LONG_NUMBER = /(?:^|[:,[\s])-?[\d.]{16}|\d[eE][+-]?\d{3}/
+
+const STRING_OR_OTHER = /"[^"\\]*(?:\\.[^"\\]*)*"|[^":]+/g
 
 function checkDepth(text: string): void {
   for (let at = 0, depth = 0; at < text.length; at++) {
@@ -47,6 +50,26 @@ function parseRounded(text: string, reviver?: typeof keepDigits): unknown {
 /** Parses JSON, with long numbers as Digits. Throws PayloadError. */
 export const parseExact = (text: string): unknown =>
   parseRounded(text, LONG_NUMBER.test(text) ? keepDigits : undefined)
+
+function memberCount(json: unknown): number {
+  if (typeof json !== 'object' || json === null || json instanceof Digits) return 0
+  let count = 0
+  if (Array.isArray(json)) for (const item of json) count += memberCount(item)
+  else for (const name in json) count += 1 + memberCount((json as Record<string, unknown>)[name])
+  return count
+}
+
+/** Notes a doubt if parsing `text` to `json` has dropped a member. Returns `json`. */
+export function checkMembers<Json>(text: string, json: Json): Json {
+  let colons = 0
+  // A member's colon follows the quote that ends its name, or white space. Few in strings do.
+  for (let at = text.indexOf(':'); at >= 0; at = text.indexOf(':', at + 1))
+    if (text.charCodeAt(at - 1) <= 0x22) colons++
+  const members = memberCount(json)
+  if (colons > members && text.replaceAll(STRING_OR_OTHER, '').length > members)
+    noteDoubt('repeated')
+  return json
+}
 
 /** Maps each array and object of rounded JSON to the same one with Digits. */
 export type Twins = Map<unknown, Readonly<Record<string, unknown>>>

@@ -1,8 +1,9 @@
 // Applies codecs to the keys and values of records. Brokers and the command line share these rules.
 import { equalBytes } from '../../../../base/bytes.ts'
 import { SYNCED_SETTING, withOrigin } from '../../ports/origins.ts'
-import { DOUBTS, PayloadError, type Codec, type Codecs } from './codec.ts'
+import { PayloadError, type Codec, type Codecs } from './codec.ts'
 import { utf8Bytes, utf8Of } from './cursor.ts'
+import { DOUBTS, takeDoubt } from './doubts.ts'
 import { SCHEMA_HEADERS, prefixOf, schemaKeyOf, unframe } from './framing.ts'
 import type { Part, SchemaKey } from './framing.ts'
 
@@ -116,9 +117,11 @@ export function decodeRecord<Stored extends Payloaded>(
         record[part] as Uint8Array,
         header,
       )
+      takeDoubt()
       const json = utf8Bytes(codec.toJson(payloadView).replaceAll(/[\r\n]/g, ' '))
       const headers = decoded.headers.filter((other) => !equalBytes(other.key, NAMES[part]))
-      if (codec.doubt) headers.push({ key: WARNING_HEADER, value: utf8Bytes(DOUBTS[codec.doubt]) })
+      for (const doubt of [codec.doubt, takeDoubt()])
+        if (doubt) headers.push({ key: WARNING_HEADER, value: utf8Bytes(DOUBTS[doubt]) })
       decoded = { ...decoded, [part]: json, headers }
     } catch (error) {
       if (!(error instanceof PayloadError)) throw error

@@ -2,7 +2,7 @@
 import { WIDE_STEPS_PER_BYTE, budgeted, spend } from '../codec/budget.ts'
 import type { Codec } from '../codec/codec.ts'
 import { utf8Bytes, utf8Of } from '../codec/cursor.ts'
-import { isObject, stringify } from '../codec/exact-json.ts'
+import { checkMembers, isObject, stringify } from '../codec/exact-json.ts'
 import { withMeanings } from '../codec/meaning.ts'
 import type { Shape, Value } from '../shape.ts'
 import { shapeOf } from './shapes.ts'
@@ -39,6 +39,9 @@ export function jsonCodec(schema: JsonSchema): Codec {
     fromJson: (text: string) => utf8Bytes(checked(text)),
     patternStates: () => validator(true).patternStates,
   }
-  const parse = (payload: Uint8Array): Value => validator(false).parse(unmarked(payload)) as Value
+  const parse = (payload: Uint8Array): Value => {
+    const text = unmarked(payload)
+    return checkMembers(text, validator(false).parse(text) as Value)
+  }
   return withMeanings(base, plain, parse, textOf)
 }

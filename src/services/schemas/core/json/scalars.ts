@@ -2,7 +2,7 @@
 // `connect.type`. Each takes any parsed JSON, and a value of another type is odd.
 import { fromBase64 } from '../../../../base/base64.ts'
 import { CONNECT_DECIMAL, VARIABLE_DECIMAL, countMeaning, textMeaning } from '../codec/connect.ts'
-import { decimalMeaning, fromBytes, fromText, type Scaled } from '../codec/decimals.ts'
+import { decimalMeaning, fromBytes, fromText, integerOf, type Scaled } from '../codec/decimals.ts'
 import { Digits, isObject } from '../codec/exact-json.ts'
 import { Odd, TOO_NARROW, type Meaning } from '../codec/meaning.ts'
 import { compareExact, exactOf, floatText, holds } from '../codec/numbers.ts'
@@ -102,9 +102,9 @@ export function scalarMeaning(type: string, node: JsonObject): Meaning | undefin
     const { scale, 'connect.decimal.precision': precision } = parameters
     const read = (json: unknown): Scaled | null =>
       typeof json === 'string'
-        ? fromBytes(bytesOf(json), Number(scale))
+        ? fromBytes(bytesOf(json), integerOf(scale))
         : fromText(numeral(json) ?? '')
-    if (Number.isInteger(Number(scale))) return decimalMeaning({ precision, scale }, read)
+    if (Number.isInteger(integerOf(scale))) return decimalMeaning({ precision, scale }, read)
   }
   switch (type) {
     case 'boolean':

@@ -2,14 +2,15 @@
 //
 // A field with presence is optional, and so is each member of a oneof. A Timestamp is a timestamp,
 // and a wrapper such as StringValue is its value. An extension that the schema declares is a field.
-// Unknown fields are skipped, but a declared field with another wire type is an error: it shows
-// that the payload has another schema.
+// Unknown fields are skipped with a doubt. A declared field with another wire type is an error: it
+// shows that the payload has another schema.
 import { must } from '../../../../base/assert.ts'
 import { Writer } from '../../../../base/writer.ts'
 import { binaryCodec } from '../codec/binary.ts'
 import { VALUE_STEPS, spend, tooCostly } from '../codec/budget.ts'
 import { PayloadError, within, type Codec, type Codecs } from '../codec/codec.ts'
 import { Cursor } from '../codec/cursor.ts'
+import { noteDoubt } from '../codec/doubts.ts'
 import { meaning } from '../codec/meaning.ts'
 import { optional, type Field, type RecordShape, type Shape, type Value } from '../shape.ts'
 import { meaningOf } from './meanings.ts'
@@ -83,8 +84,10 @@ class Message {
       if (tag === endTag) break
       if (tag < 8 || cursor.high > 0) throw new PayloadError('has a malformed tag')
       const slot = this.byNumber.get(tag >>> 3)
-      if (slot === undefined) skipField(cursor, tag)
-      else {
+      if (slot === undefined) {
+        noteDoubt('unknown')
+        skipField(cursor, tag)
+      } else {
         try {
           if (hasArm) clearRivals(slot, values)
           hasArm ||= slot.rivals !== null

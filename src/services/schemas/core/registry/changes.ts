@@ -1,7 +1,7 @@
 // The routes that delete versions and change settings. Each checks everything first, and then
 // writes its records in an order of which every prefix is a valid state.
 import { assert } from '../../../../base/assert.ts'
-import { contextName, contextOf } from '../../ports/contexts.ts'
+import { contextName, contextOf, topicOf } from '../../ports/contexts.ts'
 import type { RegistryRequest } from '../../ports/schemas.ts'
 import { shown } from '../json-text.ts'
 import type { Analysis } from './analysis.ts'
@@ -80,6 +80,11 @@ function checkUnreferenced(state: State, versions: readonly Version[], isPermane
 
 function purge(editor: Editor, versions: readonly Version[]): void {
   for (const { subject, version, stored } of versions.toReversed()) {
+    // Without its claim, the id could fall to another context. See resolve.ts.
+    if (topicOf(subject) !== null) {
+      const name = `${stored.context}had:${stored.id}:${subject}`
+      editor.write({ keytype: 'NOOP', subject: name }, { formerId: stored.id, of: subject })
+    }
     if (stored.versions.size === 1) retire(editor, stored)
     editor.write({ keytype: 'SCHEMA', subject, version }, null)
     const { unrecorded } = editor.state.contexts.get(stored.context) ?? {}

@@ -7,14 +7,18 @@ import {
   prefixOf,
   qualified,
 } from '../../ports/contexts.ts'
-import { SCHEMA_TYPES, type RegistryRequest } from '../../ports/schemas.ts'
+import { NO_SOURCE, SCHEMA_TYPES, type RegistryRequest } from '../../ports/schemas.ts'
 import { byText, isObject, shown } from '../json-text.ts'
 import { isDescriptor } from '../protobuf/types.ts'
 import type { Editor } from './changes.ts'
 import { refuse } from './errors.ts'
 import { VERSION_PROPERTY } from './records.ts'
 import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
+import { resolveId, type Resolved } from './resolve.ts'
 import type { State, Stored, Version } from './state.ts'
+
+/** The parameter with which the default context wins no tie. See resolve.ts. */
+export const STRICT = 'refusesTies'
 
 type Analyst = Pick<Editor, 'analyse'>
 
@@ -62,34 +66,36 @@ export async function versionJson(
   return { subject, version, id: stored.id, ...schema, ...(isDeleted && { deleted: true }) }
 }
 
-/**
- * Returns the schemas that the request names. A GUID can have several ids. The parameter `subject`
- * gives the context of an id: the one that it names, or else the one in which it has that id.
- */
-function storedAt(state: State, { route, item, query }: RegistryRequest): Stored[] {
-  const subjects = query['subject'] ?? []
-  const named = /^:\.[^:]*/.exec(subjects[0] ?? '')?.[0]
-  const context = named === undefined ? '' : contextOf(prefixOf(named))
-  if (route.includes('{guid}')) return state.byGuid(context, item.toLowerCase())
-  const id = /^\d+$/.test(item) ? Number(item) : 0
-  const held = named === undefined ? state.heldBy(subjects, id) : []
-  if (held[0]?.context !== '' && !state.areAlike(held)) {
-    refuse('NO_SCHEMA', `Schema ${id} differs among the contexts of the subject: name one.`)
-  }
-  const stored = held[0] ?? state.byId(context, id)
-  return stored === undefined ? [] : [stored]
+/** Returns the context that the parameter `subject` names, or null. */
+function namedContext({ query }: RegistryRequest): string | null {
+  const named = /^:\.[^:]*/.exec(query['subject']?.[0] ?? '')?.[0]
+  return named === undefined ? null : contextOf(prefixOf(named))
 }
 
-/** Marks a topic's id if the default context has no better claim to it than another one. */
-function contest(state: State, { route, query }: RegistryRequest, { id }: Stored): object {
+function resolvedAt(state: State, request: RegistryRequest): Resolved {
+  const { route, item, query } = request
+  if (!route.includes('{id}')) return {}
   const subjects = query['subject'] ?? []
-  if (!route.includes('{id}') || (subjects[0] ?? ':.').startsWith(':.')) return {}
-  const held = state.heldBy(subjects, id)
-  if ((held[0]?.context ?? '') !== '') return {}
-  const all = [...state.contexts.keys()].flatMap((context) => state.byId(context, id) ?? [])
-  const digests = new Set((held.length > 0 ? held : all).map(({ digest }) => digest))
-  return digests.size > 1 ? { isContested: true } : {}
+  const reader = { context: namedContext(request), subjects, prefersDefault: !(STRICT in query) }
+  return resolveId(state, reader, /^\d+$/.test(item) ? Number(item) : 0)
 }
+
+/** Returns the schemas that the request names. A GUID can have several ids. */
+function storedAt(state: State, request: RegistryRequest): Stored[] {
+  if (request.route.includes('{guid}'))
+    return state.byGuid(namedContext(request) ?? '', request.item.toLowerCase())
+  return [resolvedAt(state, request).stored ?? []].flat()
+}
+
+/** Adds the doubt of a topic's reader to a schema. A tie has a reason in place of a text. */
+const forTopic =
+  (read: Read): Read =>
+  async (state, request, analyst) => {
+    const { refusal, isContested } = 'topic' in request.query ? resolvedAt(state, request) : {}
+    if (refusal !== undefined) return { ...NO_SOURCE, schema: '', refusal }
+    const found = (await read(state, request, analyst)) as object
+    return { ...found, ...(isContested && { isContested }) }
+  }
 
 /** Returns a schema with its subject, by whose context clients resolve its references. */
 const placedJson: Read = async (state, request, analyst) => {
@@ -100,7 +106,6 @@ const placedJson: Read = async (state, request, analyst) => {
   return {
     ...(at ? place(at) : context !== '' && { subject: context }),
     ...(await schemaJson(state, stored, request, analyst)),
-    ...('topic' in request.query && contest(state, request, stored)),
     ...(flag(request, 'fetchMaxId') && { maxId: state.lastId(context) }),
   }
 }
@@ -111,7 +116,15 @@ export const versionsAt = (state: State, request: RegistryRequest): Version[] =>
 
 const storedOf = (state: State, request: RegistryRequest): Stored =>
   storedAt(state, request)[0] ??
-  refuse('NO_SCHEMA', `Schema ${shown(request.item).slice(1, -1)} not found`)
+  refuse(
+    'NO_SCHEMA',
+    [
+      `Schema ${shown(request.item).slice(1, -1)} not found`,
+      resolvedAt(state, request).refusal ?? [],
+    ]
+      .flat()
+      .join(': '),
+  )
 
 /** Applies the parameters `deleted` and `deletedOnly`. */
 function selected(versions: Iterable<Version>, request: RegistryRequest): Version[] {
@@ -165,7 +178,7 @@ function versionAt(state: State, request: RegistryRequest): Version {
 
 /** Returns what the Schemas port needs. */
 function resolved(state: State, { context, id, guid, content }: Stored): object {
-  return { id, guid, ...state.sourceOf(content, context) }
+  return { id, guid, context, ...state.sourceOf(content, context) }
 }
 
 const ownersOf: Read = (state, request) =>
@@ -215,7 +228,7 @@ export const READS: Readonly<Record<string, Read>> = {
         .map(place)
     }),
   'GET /schemas/types': () => SCHEMA_TYPES,
-  'GET /schemas/ids/{id}': placedJson,
+  'GET /schemas/ids/{id}': forTopic(placedJson),
   'GET /schemas/ids/{id}/schema': (state, request, analyst) =>
     textOf(state, storedOf(state, request), request, analyst),
   'GET /schemas/ids/{id}/subjects': (state, request) => [
@@ -239,15 +252,12 @@ export const READS: Readonly<Record<string, Read>> = {
   'GET /config/{subject}': setting('configs'),
   'GET /mode': setting('modes'),
   'GET /mode/{subject}': setting('modes'),
-  'SOURCE {id}': (state, request) => {
-    const stored = storedOf(state, request)
-    return { ...resolved(state, stored), ...contest(state, request, stored) }
-  },
+  'SOURCE {id}': forTopic((state, request) => resolved(state, storedOf(state, request))),
   'SOURCE {guid}': (state, request) => resolved(state, storedOf(state, request)),
   'SOURCE {id}/owners': ownersOf,
   'SOURCE {guid}/owners': ownersOf,
   'SOURCE {subject}': (state, request) => {
-    const { subject, version, stored } = versionAt(state, request)
-    return { subject, version, ...resolved(state, stored) }
+    const { subject, version, stored, isDeleted } = versionAt(state, request)
+    return { subject, version, isDeleted, ...resolved(state, stored) }
   },
 }

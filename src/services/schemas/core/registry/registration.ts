@@ -11,6 +11,7 @@ import { refuse } from './errors.ts'
 import { versionJson } from './reads.ts'
 import { VERSION_PROPERTY, contentOf, isPositive, type Content } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, subjectOf, versionOf, versionsOf } from './request.ts'
+import { idFor } from './resolve.ts'
 import type { State, Stored, Version } from './state.ts'
 
 /** Maximum size of a schema's JSON. Its record must fit in a batch. */
@@ -216,7 +217,7 @@ function add(
   // Equal references can name other schemas in another context, so the GUIDs must differ.
   const salt = content.references.length > 0 ? context : ''
   const own = guid ?? state.digestOf({ ...content, schema: salt + content.schema })
-  const holder = state.byId(context, id)?.digest ?? state.contexts.get(context)?.retired.get(id)
+  const holder = state.digestAt(context, id)
   assert(holder === undefined || holder === state.digestOf(content), 'An id keeps its schema')
   const before = state.subjects.get(subject)?.get(version)
   assert(before === undefined || before.stored.id === id, 'A version keeps its id')
@@ -240,7 +241,7 @@ async function importVersion(
   const version = isPositive(body['version'])
     ? body['version']
     : (same?.version ?? nextVersion(state, subject))
-  const holder = state.byId(context, id)?.digest ?? state.contexts.get(context)?.retired.get(id)
+  const holder = state.digestAt(context, id)
   const spellings = [content, await printed(editor, { context, content }, false)]
   const own =
     holder === undefined ? content : spellings.find((form) => state.digestOf(form) === holder)
@@ -298,11 +299,7 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
     refuse('INCOMPATIBLE', `${head} "${subject}" at level ${level}: ${reasons.join('; ')}.`)
   }
   const equal = state.byDigest(given.context, state.digestOf(content))
-  return add(
-    editor,
-    { subject, version, id: equal?.id ?? state.lastId(given.context) + 1 },
-    content,
-  )
+  return add(editor, { subject, version, id: idFor(state, subject, equal) }, content)
 }
 
 const lookUp: Change = async (editor, request) => {

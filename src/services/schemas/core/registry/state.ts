@@ -86,6 +86,7 @@ export class State {
   readonly #referrers = new Map<string, Set<Stored>>()
   /** The other spellings of keys. Compaction takes each for a key of its own. */
   readonly #spellings = new Map<string, Set<string>>()
+  readonly #formerIds = new Map<string, Set<number>>()
   #bytes = 0
 
   constructor(crypto: Pick<Crypto, 'sha256'>) {
@@ -108,16 +109,16 @@ export class State {
     return Math.max(this.contexts.get(context)?.last ?? 0, context === '' ? 0 : this.gaps * GAP_IDS)
   }
 
-  /** Returns the schemas with this id in all contexts where one of the subjects has it. */
-  heldBy(subjects: readonly string[], id: number): Stored[] {
-    return [...this.contexts].flatMap(([context, { schemas }]) => {
-      const stored = schemas.get(id)
-      const holds = (subject: string): boolean =>
-        [...(this.subjects.get(context + subject)?.values() ?? [])].some(
-          (at) => at.stored === stored,
-        )
-      return stored !== undefined && subjects.some(holds) ? [stored] : []
-    })
+  /** Returns the digest of the schema that an id has or had. */
+  digestAt(context: string, id: number): string | undefined {
+    return this.byId(context, id)?.digest ?? this.contexts.get(context)?.retired.get(id)
+  }
+
+  /** Whether a version of the subject has this id. A topic's subject also remembers former ids. */
+  hasHad(subject: string, id: number): boolean {
+    if (this.#formerIds.get(subject)?.has(id)) return true
+    const versions = this.subjects.has(subject) && this.byId(contextOf(subject), id)?.versions
+    return [...(versions || NONE)].some((at) => at.subject === subject)
   }
 
   /** Whether all these schemas read the same data. Equal references can differ by context. */
@@ -132,10 +133,10 @@ export class State {
     return uuidText(this.#crypto.sha256(new TextEncoder().encode(rest + schema)), 0)
   }
 
-  /** Returns the schema of a context that has this digest. */
-  byDigest(context: string, digest: string): Stored | undefined {
+  /** Returns the schemas of a context that have this digest. */
+  byDigest(context: string, digest: string): Stored[] {
     const all = [...(this.#named.get(context + digest) ?? NONE)]
-    return all.find((stored) => stored.context === context && stored.digest === digest)
+    return all.filter((stored) => stored.context === context && stored.digest === digest)
   }
 
   /** Returns the schemas with this GUID. Those of `context` come first. */
@@ -234,7 +235,11 @@ export class State {
     retired.set(id, digest)
   }
 
-  #note(subject: string, { id, digest, gaps }: NonNullable<Decoded['value']>): void {
+  #note(subject: string, { id, digest, gaps, formerId, of }: NonNullable<Decoded['value']>): void {
+    if (isPositive(formerId) && typeof of === 'string') {
+      if (!this.#formerIds.get(of)?.has(formerId)) this.#bytes += RETIRED_BYTES + of.length
+      addTo(this.#formerIds, of, formerId)
+    }
     if (!isPositive(id)) return
     const context = contextOf(subject)
     const ids = this.#idsOf(context)

@@ -1,0 +1,52 @@
+// Names the topics that a permanent deletion concerns. It goes by their settings, and reads no
+// record, so a topic may be named although none of its records has the schema.
+import type { Shared } from '../../../broker/assembly/declaration.ts'
+import type { TopicImage } from '../../../cluster/image.ts'
+import { UNCOMMITTED } from '../../../ports/upstream.ts'
+import { contextOf, qualified, topicOf, topicPrefix } from '../ports/contexts.ts'
+import type { RegistryClient } from '../ports/schemas.ts'
+
+const NAMES_MAX = 20
+
+/** Whether any partition of a topic has a record. */
+export async function hasRecords(
+  { log }: Pick<Shared, 'log'>,
+  topic: TopicImage,
+): Promise<boolean> {
+  for (const partition of topic.partitions.keys()) {
+    const { start, end } = await log.bounds({ topic: topic.name, partition }, UNCOMMITTED)
+    if (start < end) return true
+  }
+  return false
+}
+
+/** Returns a sentence on the topics whose records may need a subject's schemas, or undefined. */
+export async function deletionWarning(
+  deps: Shared,
+  subject: string,
+  client: RegistryClient,
+): Promise<string | undefined> {
+  const context = contextOf(subject)
+  const uses = ({ name, configs }: TopicImage): boolean => {
+    if (!client.may('readSubject', `${context}${name}-value`)) return false
+    const { schemaContext, schemaRules: rules } = deps.settings.topic(configs)
+    if (schemaContext !== undefined && qualified(topicPrefix(schemaContext), '') !== context)
+      return false
+    if (topicOf(subject) !== null) return topicOf(subject) === name
+    const isByRecord = [rules?.key, rules?.value].some((rule) => rule?.strategy === 'record')
+    return isByRecord || subject.startsWith(`${name}-`, context.length)
+  }
+  const names: string[] = []
+  for (const topic of [...deps.member.image().allTopics()].filter(uses)) {
+    if (names.length === NAMES_MAX) names.push('further topics')
+    if (names.length > NAMES_MAX) break
+    if (await hasRecords(deps, topic).catch(() => true)) names.push(topic.name)
+  }
+  if (names.length === 0) return undefined
+  const fields = { subject, topics: names.join() }
+  deps.ports.telemetry.log('warn', 'a schema that records may need is deleted', fields)
+  return (
+    `The records of ${names.join(', ')} may need a schema that is now deleted. ` +
+    'They cannot be decoded until you import it under its id.'
+  )
+}

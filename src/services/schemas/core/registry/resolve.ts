@@ -1,0 +1,73 @@
+// Decides which schema an id in a topic's record names. Brokers, commands and queries of a bucket
+// all ask here.
+//
+// Each context has its own ids. Unless the topic names a context, an id belongs to the one whose
+// subject `TOPIC-value` or `TOPIC-key` has had it, and otherwise to the default one. That claim is
+// a record of the registry, and outlives the schema. A registration never makes a second claim to
+// an id, so only an import or an earlier release can leave a tie.
+import { contextName, contextOf, subjectsOf, topicOf } from '../../ports/contexts.ts'
+import type { State, Stored } from './state.ts'
+
+/** The reader of an id. */
+export interface IdReader {
+  /** The context that it names, or null. */
+  readonly context: string | null
+  /** Without their context. */
+  readonly subjects: readonly string[]
+  /** Whether the default context wins a tie, as for a consumer or a topic that validates. */
+  readonly prefersDefault: boolean
+}
+
+/** Without `stored` and `refusal`, the id is unknown or its schema is gone. */
+export interface Resolved {
+  readonly stored?: Stored | undefined
+  /** Set if a writer could have meant the same id of another context. */
+  readonly isContested?: boolean
+  /** A clause that says why the id has no one schema. */
+  readonly refusal?: string
+}
+
+const claimsTo = (state: State, subjects: readonly string[], id: number): string[] =>
+  [...state.contexts.keys()].filter((context) =>
+    subjects.some((subject) => state.hasHad(context + subject, id)),
+  )
+
+/** Whether an id has, or had, the same schema in two contexts. */
+function agrees(state: State, id: number, a: string, b: string): boolean {
+  const both = [a, b].flatMap((context) => state.byId(context, id) ?? [])
+  return both.length === 2 ? state.areAlike(both) : state.digestAt(a, id) === state.digestAt(b, id)
+}
+
+/** Returns the schema of an id. */
+export function resolveId(state: State, reader: IdReader, id: number): Resolved {
+  if (reader.context !== null) return { stored: state.byId(reader.context, id) }
+  const claims = claimsTo(state, reader.subjects, id)
+  const [own = ''] = claims
+  const rivals = [...state.contexts.keys()].filter(
+    (other) => other !== own && state.digestAt(other, id) && !agrees(state, id, own, other),
+  )
+  const isTied = rivals.some((other) => claims.includes(other))
+  if (isTied && !(own === '' && reader.prefersDefault)) {
+    const names = claims.map(contextName).join(' and ')
+    return { refusal: `the id ${id} differs between the contexts ${names}` }
+  }
+  // Any topic can use a subject that is named after its record.
+  const isShared = (other: string): boolean =>
+    [...(state.byId(other, id)?.versions ?? [])].some(({ subject }) => topicOf(subject) === null)
+  const isDoubted = claims.length === 0 ? rivals.length > 0 : own !== '' && rivals.some(isShared)
+  const places = isTied || claims.length === 0 ? [own] : claims
+  const [stored] = places.flatMap((context) => state.byId(context, id) ?? [])
+  return { stored, isContested: isTied || isDoubted }
+}
+
+/** Returns the id of a subject's new version. `equal` has its schema under another subject. */
+export function idFor(state: State, subject: string, equal: readonly Stored[]): number {
+  const [context, topic] = [contextOf(subject), topicOf(subject)]
+  const isFree = (id: number): boolean =>
+    claimsTo(state, topic === null ? [] : subjectsOf(topic), id).every(
+      (other) => other === context || agrees(state, id, context, other),
+    )
+  let id = equal.find((stored) => isFree(stored.id))?.id ?? state.lastId(context) + 1
+  while (!isFree(id)) id++
+  return id
+}
