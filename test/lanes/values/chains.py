@@ -67,6 +67,15 @@ class Topic:
             fields = [field for own in owns for field in own['fields']]
             self.versions.append(copy.deepcopy({'kind': 'record', 'name': 'Row', 'fields': fields}))
 
+    def detour(self, at):
+        """Returns a version before the one at `at`. It gives a field the name that the next gives a new one."""
+        old, new = (self.field(0, type={'kind': 'long'}, optional=True) for _ in range(2))
+        renamed = {**new, 'alias': old['name']} if self.format == 'AVRO' else {**old, 'name': new['name']}
+        detour = {**self.versions[at - 1], 'fields': [*self.versions[at - 1]['fields'], renamed]}
+        for index, version in enumerate(self.versions):
+            version['fields'] += [old, new] if index >= at else [old]
+        return detour
+
     def next(self):
         self.count += 1
         return self.count

@@ -15,7 +15,9 @@ if [ -z "${LANE_PYTHON:-}" ] && [ ! -f "$CACHE/done-1" ]; then
   fi
   touch "$CACHE/done-1"
 fi
-lane_start --store "file://$WORK/bucket"
+mkdir "$WORK/second"
+lane_start --store "file://$WORK/bucket" --mirror "second=file://$WORK/second" \
+  --set log.cleaner.backoff.ms=500
 http=$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker1.out")
 CHECK_SECONDS=7200 check_program values "${LANE_PYTHON:-$CACHE/venv/bin/python}" -B \
   "$lane_dir/values.py" --kafka "$BOOTSTRAP" --http "$http" --work "$WORK" "$@"

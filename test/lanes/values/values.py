@@ -1,12 +1,17 @@
-"""Sends each topic's records in a random order of their schemas, and checks every reader."""
+"""Sends each topic's records in a random order of their schemas, and checks every reader.
+
+Other contexts have the same ids, versions are deleted and withdrawn, and the table meets a fate.
+"""
 import argparse
 import base64
 import csv
 import http.client
 import io
 import json
+import os
 import pathlib
 import random
+import re
 import subprocess
 import sys
 import time
@@ -24,6 +29,9 @@ from formats import FORMATS
 
 CHAINS_PER_TOPIC = 50
 RECORDS_PER_VERSION = 3
+FATES = ['rebuild', 'compact move', '', 'move rebuild', '']
+CONTEXT = 'confluent.schema.validation.context.name'
+COMPACTED = {'cleanup.policy': 'compact,delete', 'min.compaction.lag.ms': '3600000'}
 HERE = pathlib.Path(__file__).parent
 
 parser = argparse.ArgumentParser()
@@ -51,12 +59,25 @@ def call(method, path, body=None):
     return text
 
 
+def run(*words, code=0):
+    """Returns the output, or the messages of a command that must fail."""
+    print(json.dumps([*words, '--bootstrap', options.kafka]), file=commands.stdin, flush=True)
+    got, out, err = json.loads(commands.stdout.readline())
+    expect(got == code, words[0], f'to exit with {code}', err)
+    return err if code else base64.b64decode(out)
+
+
 def query(name, format, *flags):
-    words = ['query', '--bootstrap', options.kafka, '--url', f"http://{options.http.removeprefix('http://')}", '--format', format, *flags]
-    print(json.dumps([*words, f'FROM {name} ORDER BY kafka_offset']), file=commands.stdin, flush=True)
-    code, out, err = json.loads(commands.stdout.readline())
-    expect(code == 0, 'the query', 'to succeed', err)
-    return base64.b64decode(out)
+    url = f"http://{options.http.removeprefix('http://')}"
+    return run('query', '--url', url, '--format', format, *flags, f'FROM {name} ORDER BY kafka_offset')
+
+
+def until(what, test):
+    for _ in range(1200):
+        if found := test():
+            return found
+        time.sleep(0.1)
+    raise OSError(f'{what} has not happened')
 
 
 def counted(type):
@@ -80,21 +101,49 @@ def lines_of(text):
     return [json.loads(line, parse_float=Decimal) for line in text.splitlines()]
 
 
+def register(subject, schema, type='AVRO', **more):
+    return json.loads(call('POST', f'/subjects/{subject}/versions', {'schemaType': type, 'schema': schema, **more}))['id']
+
+
+def add_decoys(name, context, is_named, ids):
+    """Gives the topic's ids other schemas in other contexts, and its subject namesakes."""
+    decoys = [json.dumps({'type': 'record', 'name': 'Row', 'fields': [{'name': f'decoy{at}', 'type': 'long', 'default': 0}]}) for at in ids]
+    call('PUT', f'/mode/:.decoy{name}:', {'mode': 'IMPORT'})
+    for id, decoy in zip(ids, decoys):
+        register(f":.decoy{name}:{name if is_named else 'other'}-value", decoy, id=id)
+        register(f"{f':.late{name}:' if is_named or not context else ''}{name}-key", decoy)
+
+
 def fill(seed):
-    """Returns the topic's name, its chains, and the type and the decoded value of each record."""
+    """Returns the topic's name, its chains, the type and the decoded value of each record, and its fate."""
     name, rng = f'values{seed}', random.Random(seed)
     topic = Topic(rng, list(FORMATS)[seed % len(FORMATS)], CHAINS_PER_TOPIC)
-    call('PUT', f'/v1/topics/{name}', {'partitions': 1, 'settings': {'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000'}})
-    records, messages = [], {}
-    for type in topic.versions:
+    fate = FATES[seed // len(FORMATS) % len(FATES)]
+    context, is_named = rng.choice([('', False), (f':.{name}:', False), (f':.{name}:', True)])
+    settings = {'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000', **(COMPACTED if 'compact' in fate else {})}
+    call('PUT', f'/v1/topics/{name}', {'partitions': 1, 'settings': {**settings, **({CONTEXT: name} if is_named else {})}})
+    subject, at = f'{context}{name}-value', rng.randrange(1, len(topic.versions))
+    detour = topic.detour(at) if topic.format != 'JSON' else None
+    is_withdrawn = topic.format == 'PROTOBUF' or rng.random() < 0.6
+    has_records = topic.format == 'AVRO' and is_withdrawn and rng.random() < 0.6
+    records, messages, ids = [], {}, []
+    for type in [*topic.versions[:at], *[detour] * bool(detour), *topic.versions[at:]]:
         text, code = FORMATS[topic.format](type, options.work, messages)
-        id = json.loads(call('POST', f'/subjects/{name}-value/versions', {'schemaType': topic.format, 'schema': text}))['id']
-        records += [(id, type, *code(topic.value(type))) for _ in range(RECORDS_PER_VERSION)]
+        ids.append(register(subject, text, topic.format))
+        if type is detour and is_withdrawn:
+            call('DELETE', f'/subjects/{subject}/versions/latest')
+        if type is not detour or has_records:
+            records += [(ids[-1], type, *code(topic.value(type))) for _ in range(RECORDS_PER_VERSION)]
     if rng.random() < 0.5:
+        call('DELETE', f'/subjects/{subject}/versions/1')
+    if rng.random() < 0.5 and 'compact' not in fate:
         rng.shuffle(records)
-    for id, _, payload, _ in records:
-        call('POST', f'/v1/topics/{name}/records', b'\0' + id.to_bytes(4, 'big') + payload)
-    return name, topic, [(type, value) for _, type, _, value in records]
+    for offset, (id, _, payload, _) in enumerate(records):
+        if offset == len(records) // 2:
+            add_decoys(name, context, is_named, sorted(set(ids)))
+        value = base64.b64encode(b'\0' + id.to_bytes(4, 'big') + payload).decode()
+        call('POST', f'/v1/topics/{name}/records', {'key': f'k{offset % 5}', 'value': {'base64': value}})
+    return name, topic, [(type, value) for _, type, _, value in records], fate
 
 
 def committed(name, count):
@@ -104,16 +153,39 @@ def committed(name, count):
         table = json.loads(call('GET', f'/iceberg/v1/namespaces/{namespace}/tables/{name}'))
         return table['metadata-location'], sum(int(each['summary']['total-records']) for each in table['metadata']['snapshots'][-1:])
 
-    for _ in range(1200):
+    def located():
         try:
             (location, rows), (_, dead) = load('topics'), load('dead_letters')
-            expect(dead == 0, 'the number of dead letters', 0, dead)
-            if rows == count:
-                return location
         except OSError:
-            pass
-        time.sleep(0.1)
-    raise OSError(f'The table {name} lacks rows')
+            return None
+        expect(dead == 0, 'the number of dead letters', 0, dead)
+        return rows == count and location
+
+    return until(f'A commit of {name}', located)
+
+
+def undergo(name, count, fate):
+    """Changes all that must not change the table's rows."""
+    committed(name, count)
+    # An alias that comes after the records of both its names needs a rebuild.
+    is_late = lambda: re.search(rb'was renamed|its old name', run('topic', 'describe', name))
+    time.sleep(0.2)
+    if 'rebuild' in fate or is_late():
+        run('topic', 'rebuild-iceberg', name)
+    if 'compact' in fate:
+        run('topic', 'alter', name, '--config', 'min.compaction.lag.ms=0', '--config', 'max.compaction.lag.ms=1000')
+        until('Compaction', lambda: len(export(name)) < count)
+        expect('would lose' in run('topic', 'rebuild-iceberg', name, code=1), 'a rebuild', 'to stop', 'another failure')
+    # The catalog serves the main store, so the table goes there and back.
+    prefix = re.search('/bucket/(.*/iceberg)/', committed(name, count))[1]
+    for stores, left in [('second,main', 'bucket'), ('main,second', 'second')] if 'move' in fate else []:
+        folder = f'{options.work}/{left}/{prefix}'
+        run('topic', 'alter', name, '--config', f'tier.stores={stores}')
+        until('A move', lambda: not any(files for *_, files in os.walk(folder)))
+
+
+def export(name):
+    return lines_of(call('GET', f'/v1/topics/{name}/partitions/0/records?from=start&decode=true&format=ndjson'))
 
 
 def check_cells(topic, records, rows):
@@ -139,24 +211,26 @@ def check_table(topic, records, text):
                 expect(str(abs(own)).rstrip('0') in line.replace('.', ''), f"table: {field['name']}", own, line)
 
 
-def check(name, topic, records):
+def check(name, topic, records, fate):
+    undergo(name, len(records), fate)
     location = committed(name, len(records))
-    store = ['--store', f'file://{options.work}/bucket']
-    exported = lines_of(call('GET', f'/v1/topics/{name}/partitions/0/records?from=start&decode=true&format=ndjson'))
+    stored = rows_of(pyarrow.parquet.read_table(io.BytesIO(query(name, 'parquet', '--store', f'file://{options.work}/bucket'))))
+    expect(len(stored) == len(records), 'the number of rows', len(records), len(stored))
     readers = {
         'pyiceberg': ('typed', False, rows_of(StaticTable.from_metadata(location).scan().to_arrow())),
         'DuckDB': ('typed', False, rows_of(engine.execute('FROM iceberg_scan(?)', [location]).to_arrow_table())),
-        'parquet': ('typed', True, rows_of(pyarrow.parquet.read_table(io.BytesIO(query(name, 'parquet', *store))))),
-        'ndjson': ('text', True, lines_of(query(name, 'ndjson'))),
-        'HTTP': ('http', True, exported),
     }
+    # The other readers need all records in the log.
+    if 'compact' not in fate:
+        readers |= {'parquet': ('typed', True, stored), 'ndjson': ('text', True, lines_of(query(name, 'ndjson'))), 'HTTP': ('http', True, export(name))}
     for reader, (style, is_joined, rows) in readers.items():
         for offset, ((type, value), row) in enumerate(zip(records, rows, strict=True)):
             row = json.loads(row, parse_float=Decimal) if isinstance(row, str) else row
             fields = {key: item for key, item in row.items() if not key.startswith('kafka_')}
             Reader(topic, style, is_joined, reader == 'pyiceberg').record(type, value, fields, f'{reader}: offset {offset}: ')
-    check_cells(topic, records, list(csv.DictReader(io.StringIO(query(name, 'csv').decode('utf-8-sig'), newline=''))))
-    check_table(topic, records, query(name, 'table'))
+    if 'compact' not in fate:
+        check_cells(topic, records, list(csv.DictReader(io.StringIO(query(name, 'csv').decode('utf-8-sig'), newline=''))))
+        check_table(topic, records, query(name, 'table'))
     call('DELETE', f'/v1/topics/{name}')
 
 
