@@ -1,6 +1,5 @@
 // All that a task stores in each commit besides its state and its positions. Times and counts
 // stand under the name of their step, so a step that leaves the program finds them on its return.
-import type { Replayed } from './replay.ts'
 import type { Newest, PartitionTime, Sample, StepTime } from './time/time.ts'
 
 /** Numbers of records since the first start. */
@@ -33,6 +32,9 @@ export interface Holding {
   held: number
   released: number
 }
+
+/** A replay's stamp, which is also the time of its rows, and its last key. Null is the end. */
+export type Replayed = [stamp: number, after: string | null]
 
 /** The stored part of a task. */
 export interface Progress {

@@ -3,14 +3,12 @@
 // the same way as a later change of it, so the newer value wins. Such a total deletes no row.
 import { feedersOf, upstreamOf } from './graph.ts'
 import type { Emit, Program, Sink, Stateful, Step } from './graph.ts'
+import type { Replayed } from './progress.ts'
 import { Item, NO_ORIGIN } from './record.ts'
 import { unescapeKey, type Entry, type State } from './state.ts'
 import { unpack } from './values.ts'
 
 const PAGE_ROWS = 100
-
-/** A replay's stamp, which is also the time of its rows, and its last key. Null is the end. */
-export type Replayed = [stamp: number, after: string | null]
 
 /** Whether a step is a total without windows that never withdraws. */
 export const isPlainTotal = (step: Step): step is Stateful =>

@@ -268,7 +268,10 @@ export class TableTask {
       this.progress = 'comparing the tables'
       if (loss === undefined) return
       this.#comparison = null
-      if (loss !== null) return stop(loss, 'unset iceberg.rebuild.id', Infinity)
+      if (loss !== null) {
+        stop(loss, 'unset iceberg.rebuild.id', Infinity)
+        return
+      }
     }
     await writer.promote()
     this.#upkeep.reset()

@@ -117,7 +117,8 @@ async function allRows(engine: Engine, topic: TopicFiles, times: Times | null, n
     if(kafka_value IS NULL, value, NULL) AS kafka_bytes,
     if(kafka_value IS NULL, reason, NULL) AS kafka_error FROM ${scanOf(topic.deadLetters)}`
   const reasons = (await engine.rows(
-    `SELECT kafka_error, count(*) FILTER (${within(times)}) FROM (${dead}) GROUP BY 1 ORDER BY 2 DESC, 1`,
+    `SELECT kafka_error, count(*) FILTER (${within(times)}) FROM (${dead})
+      GROUP BY 1 ORDER BY 2 DESC, 1`,
   )) as [string | null, bigint][]
   const errors = reasons.filter(([reason, count]) => reason !== null && count > 0)
   const total = errors.reduce((sum, [, count]) => sum + count, 0n)
