@@ -90,7 +90,6 @@ export class TestDriver {
       progress: this.#progress,
       inherited: [],
       serial: 0,
-      joinedAt: new Map(),
       skips: new Map(),
       topicOf: (id) => ({ id, partitions: 1 }),
       now: () => this.#nowMs,

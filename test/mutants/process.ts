@@ -46,7 +46,6 @@ export const MODEL_MUTANTS = [
     'all steps share a position in a table',
     edit('core/plan', 'one.isTable || rowSides', 'rowSides'),
   ],
-  ['a returning step gets no replay', edit('core/task', 'known?.[0] === stamp', 'known')],
   ['a joined total ignores time', edit('core/task', 'orders.length > 0', 'false')],
   [
     'a total keeps the old value',

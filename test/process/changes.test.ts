@@ -25,18 +25,13 @@ describe('successorOf()', () => {
       const app = new Processor({ name: 'test' })
       build(app)
       const identity = { name: 'test', version: '', tasks: undefined, retired, continues: [] }
-      return successorOf(stored, Processor.programOf(app), identity, 1, 1)
+      return successorOf(stored, Processor.programOf(app), identity, 1)
     }, undefined)
   const counting = (app: Processor) => app.from('in').count('n')
-  const regrouping = (app: Processor) =>
+  const regrouping: Build = (app) =>
     counting(app)
       .groupBy(({ value }) => value)
       .count('sizes')
-  const twice: Build = (app) =>
-    regrouping(app)
-      .groupBy(() => 'all')
-      .count('all')
-  const MINUTES = { type: 'tumbling', sizeMs: 60_000 } as const
   const joining =
     (step: string, table: string): Build =>
     (app) =>
@@ -51,15 +46,8 @@ describe('successorOf()', () => {
     [/retired: \['j'\]/, [joining('j', 't'), counting]],
     [/a retired step/, [joining('j', 't'), [counting, 'j'], joining('j', 'u')]],
     [/rows of 'u'.*rows of 't'/, [joining('j', 't'), joining('j', 'u')]],
-    [
-      /would lack rows of count\(n\)/,
-      [counting, (app) => app.from('o').joinTable('j', counting(app))],
-    ],
-    [
-      /would lack rows of count\(n\)/,
-      [counting, (app) => regrouping(app).window(MINUTES).count('w')],
-    ],
-    [/would lack rows of count\(sizes\)/, [twice, [regrouping, 'all'], twice]],
+    [/would lack rows of count\(n\)/, [counting, regrouping]],
+    [/would lack rows of count\(n\)/, [regrouping, [counting, 'sizes'], regrouping]],
     [/has come from from\(in\)/, [counting, (app) => app.table('in').count('n')]],
     [
       /never emit/,
@@ -121,45 +109,6 @@ describe('a changed program', () => {
     expect(await stage.lines(1, `${stage.name}-j`)).toEqual(['k 7'])
     expect(await stage.lines(1, `${stage.name}-changes`)).toEqual(['k 1'])
   })
-
-  test.each(['step', 'run'])(
-    'gives a new or returning step all rows of a total: %s',
-    async (way) => {
-      const stage = new Stage(broker)
-      const [copy, sum] = [`${stage.name}-copy`, `${stage.name}-sum`]
-      const valueOf = async (table: string, key: string) =>
-        (await stage.log.table(table).get(key))?.value
-      let words = 0
-      const release = async (hasReport: boolean): Promise<void> => {
-        await stage.words(...Array.from({ length: 250 }, (_, at) => `${at % 2 && words} ${at}`))
-        words += 250
-        const app = stage.app()
-        const totals = app
-          .from(stage.input)
-          .groupBy((record) => record.text())
-          .count('totals')
-        if (hasReport) {
-          totals.mapRows(({ value }) => -value).toTable(copy)
-          totals
-            .groupBy(() => 'all')
-            .reduce(
-              'sum',
-              (a, b) => a + b,
-              (a, b) => a - b,
-            )
-            .toTable(sum)
-        }
-        if (way === 'step' || !hasReport) await drain(app)
-        else stage.start(app)
-        if (!hasReport) return
-        await eventually(async () => expect(await valueOf(sum, 'all')).toBe(words))
-        await eventually(async () => expect(await valueOf(copy, `${words - 500} 1`)).toBe(-1))
-        await app.stop()
-      }
-      for (const hasReport of [false, true, false, true]) await release(hasReport)
-      expect(stage.warnings.join()).not.toMatch(/rollback|from now on/)
-    },
-  )
 
   test('meets no record that waits for the time of a joined stream', async () => {
     const stage = new Stage(broker)

@@ -210,8 +210,7 @@ export function randomCase(app: Processor, prng: Prng, prefix = '', hasTables = 
     lines.push(`${key} [${earlier.length},${timestamp}]`)
   }
   const last = some()
-  const totals = last.stream.count('totals')
-  totals.to(`${prefix}counts`)
+  last.stream.count('totals').to(`${prefix}counts`)
   const counts = byKey(last.events).flatMap(([key, own]) => own.map((_, at) => `${key} ${at + 1}`))
   const expected = new Map([
     [`${prefix}out`, lines.sort()],
@@ -220,7 +219,9 @@ export function randomCase(app: Processor, prng: Prng, prefix = '', hasTables = 
   const topics = new Map(
     [`${prefix}t`, `${prefix}u`].map((topic) => [topic, inputs.get(topic) ?? []]),
   )
-  const rows = new Map(byKey(last.events).map(([key, own]) => [key, own.length]))
-  const tables = hasTables ? randomTables(app, prng, topics, prefix, { table: totals, rows }) : null
-  return { inputs, expected, tables: tables ?? new Map() }
+  return {
+    inputs,
+    expected,
+    tables: hasTables ? randomTables(app, prng, topics, prefix) : new Map(),
+  }
 }

@@ -79,18 +79,16 @@ function join(left: Both, right: Both, name: string, prng: Prng): Both {
   return { rows, table: joined.map(({ value }) => value && mix(value.left, value.right)) }
 }
 
-/** Adds steps on these topics and a total, and returns the table that each output must end with. */
+/** Adds steps on these topics, and returns the table that each output must end with. */
 export function randomTables(
   app: Processor,
   prng: Prng,
   topics: ReadonlyMap<string, readonly Change[][]>,
   prefix: string,
-  total: Both,
 ): Map<string, Rows> {
   const all = [...topics].map(([topic, changes]): Both => {
     return { table: app.table<number>(topic), rows: rowsOf(changes.flat()) }
   })
-  all.push(total)
   const some = (): Both => all[prng.below(all.length)] as Both
   const expected = new Map<string, Rows>()
   for (let left = 1 + prng.below(4); left > 0; left--) {

@@ -3,7 +3,6 @@
 // store. At random moments they drain, and a release adds or removes the steps on tables.
 import { Prng } from '../../src/base/prng.ts'
 import type { Input } from '../../src/process/core/time/clocks.ts'
-import { stepsOf } from '../../src/process/core/graph.ts'
 import { planOf } from '../../src/process/core/plan.ts'
 import { noProgress } from '../../src/process/core/progress.ts'
 import { Item } from '../../src/process/core/record.ts'
@@ -12,8 +11,6 @@ import { State } from '../../src/process/core/state.ts'
 import { Task } from '../../src/process/core/task.ts'
 import { MemoryStore, storedOf } from '../../src/process/driver.ts'
 import { Processor } from '../../src/process/processor.ts'
-import { joinedAtOf } from '../../src/process/runtime/control/roster.ts'
-import { successorOf } from '../../src/process/runtime/control/succession.ts'
 import { positionName } from '../../src/process/runtime/feed.ts'
 import { randomCase } from './programs.ts'
 import { rowsOf, type Change } from './rows.ts'
@@ -24,7 +21,7 @@ const ROUNDS_MAX = 100_000
 function releaseOf(seed: number, hasTables: boolean) {
   const app = new Processor({ name: 'random', idleMs: 0 })
   const answers = randomCase(app, new Prng(seed), '', hasTables)
-  return { ...answers, graph: Processor.programOf(app), program: planOf(Processor.programOf(app)) }
+  return { ...answers, program: planOf(Processor.programOf(app)) }
 }
 
 /** Returns what the program has written, what it should have, and the state that is left. */
@@ -44,9 +41,7 @@ export function simulate(seed: number) {
   }))
   const speeds = new Map([...inputs.keys()].map((topic) => [topic, prng.between(0.05, 1)]))
   let release = prng.chance(0.5) ? full : short
-  const retired = stepsOf(full.graph, 'stateful').map(({ name }) => name)
-  const identity = { name: 'random', version: '', tasks: count, retired, continues: [] }
-  let stored = successorOf(undefined, release.graph, identity, count, NOW_MS)
+  let serial = 0
   let isEnding = false
 
   const start = (disk: (typeof disks)[number], index: number) => {
@@ -59,8 +54,7 @@ export function simulate(seed: number) {
       state,
       progress: live.progress,
       inherited: [],
-      serial: stored.serial ?? 0,
-      joinedAt: joinedAtOf(stored),
+      serial,
       skips: new Map(),
       topicOf: (id) => ({ id, partitions: inputs.get(id)?.length ?? 0 }),
       now: () => NOW_MS,
@@ -75,10 +69,6 @@ export function simulate(seed: number) {
       waitFor: () => undefined,
     })
     const read = (input: Input): boolean => {
-      if (task.isReplaying && prng.chance(0.7)) {
-        if (!task.replay()) fetch()
-        return true
-      }
       const { partition, position, allClocks } = input
       const { topic, reader } = input.source
       const name = positionName(topic, partition, reader)
@@ -86,7 +76,7 @@ export function simulate(seed: number) {
       const event = inputs.get(topic)?.[partition]?.[offset]
       if (event === undefined) {
         for (const clock of allClocks) clock.adopt(isEnding ? NOW_MS : clock.offer(NOW_MS))
-        return task.isReplaying
+        return false
       }
       const item = new Item(event.key, null, event.timestamp, { topic, partition, offset })
       if (event.value !== null) item.setStored(`${event.value}`, true)
@@ -144,7 +134,7 @@ export function simulate(seed: number) {
   const deploy = (next: typeof release): void => {
     settle(false)
     release = next
-    stored = successorOf(stored, next.graph, identity, count, NOW_MS)
+    serial++
     tasks = disks.map(start)
   }
   for (let left = 600; left > 0; left--) {

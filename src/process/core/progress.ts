@@ -33,9 +33,6 @@ export interface Holding {
   released: number
 }
 
-/** A replay's stamp, which is also the time of its rows, and its last key. Null is the end. */
-export type Replayed = [stamp: number, after: string | null]
-
 /** The stored part of a task. */
 export interface Progress {
   readonly counts: Counts
@@ -45,8 +42,6 @@ export interface Progress {
   readonly clocks: Record<string, StepTime>
   readonly outputs: Record<string, { time: number }>
   readonly gates: Record<string, Holding>
-  /** By the step, its input and the total. */
-  replays?: Record<string, Replayed>
   /** By label. */
   readonly steps: Record<string, StepStatus>
   /** The number of messages to and from each task. */

@@ -10,13 +10,10 @@
 import { Effects } from './effects.ts'
 import { ProcessorError, START_OVER } from './error.ts'
 import { Failures, annotated, copyOf, type Letters } from './failures.ts'
-import { feedersOf } from './graph.ts'
 import type { Asynchronous, Context, Emit, Operator, Program, Source, Stateful } from './graph.ts'
-import type { Sink, Step, Target, Written } from './graph.ts'
-import { ownerOf } from './plan.ts'
-import type { Progress, Replayed, StepStatus } from './progress.ts'
+import type { Step, Target, Written } from './graph.ts'
+import type { Progress, StepStatus } from './progress.ts'
 import { Item, NO_ORIGIN, type Headers, type Origin } from './record.ts'
-import { Replay, isPlainTotal } from './replay.ts'
 import { Draft, deliveryAt, partitionOf, sizeOf, type Message, type Port } from './shuffle.ts'
 import { checkKey, escapeKey, storable, unescapeKey, type State } from './state.ts'
 import { Clocks, type Input, type StepClocks, type Topology } from './time/clocks.ts'
@@ -37,8 +34,6 @@ export interface Stored extends Origin {
 /** The surroundings of a task. It changes `progress` in place. */
 export interface Host extends Topology, Letters {
   readonly state: State
-  /** The stamp of each owner's last replay. */
-  readonly joinedAt: ReadonlyMap<string, number | undefined>
   /** About the size of what the host has taken since the last commit. */
   bytes(): number
   /** Whether the task should return, because it is full or has had its turn. */
@@ -82,7 +77,6 @@ export class Task {
   readonly #readers = new Map<Input, ((record: Stored) => void)[]>()
   readonly #wallTimelines = new Set<Timeline>()
   readonly #drafts: Draft[]
-  readonly #replays: Replay[] = []
   #draftBytes = 0
   #hasNewest: boolean
   /** The step whose due entry is firing. */
@@ -111,14 +105,8 @@ export class Task {
         if (step.kind === 'stateful') this.#openStateful(step, emit)
         for (const [side, input] of step.inputs.entries())
           followers.get(input)?.push(this.#entrance(step, side, emit))
-        if (step.kind !== 'stateless') this.#openReplays(step)
       }
     }
-  }
-
-  /** Whether a step still lacks rows of a total. */
-  get isReplaying(): boolean {
-    return this.#replays.some(({ isDone }) => !isDone)
   }
 
   /** Whether the next commit should take no more. */
@@ -176,13 +164,6 @@ export class Task {
     this.handled++
     this.#progress.counts.read++
     for (const reader of this.#readers.get(input) ?? []) reader(record)
-  }
-
-  /** Replays one row of a total. Returns false if it lacks state. */
-  replay(): boolean {
-    const hasMoved = this.#replays.find(({ isDone }) => !isDone)?.next() === true
-    if (hasMoved) this.handled++
-    return hasMoved
   }
 
   /** Processes the next message. After false, call it again with the same message. */
@@ -356,35 +337,6 @@ export class Task {
     const operator = queue ?? inner
     if (gate) this.gates.set(step, gate)
     this.#running.set(name, { ...clocks, step, operator, timelines, status })
-  }
-
-  #openReplays(step: Stateful | Sink): void {
-    const { state, joinedAt } = this.#host
-    const stamp = joinedAt.get(ownerOf(step).split('/')[0] ?? '')
-    if (stamp === undefined) return
-    for (const [side, input] of step.inputs.entries()) {
-      for (const total of feedersOf([input]).filter(isPlainTotal)) {
-        const entrancesTo = (one: Step, emit: Emit): Emit[] => {
-          if (one.kind !== 'stateless' || !one.apply) return one === total ? [emit] : []
-          return one.inputs.flatMap((before) => entrancesTo(before, this.#entrance(one, 0, emit)))
-        }
-        const entrances = entrancesTo(
-          input,
-          this.#entrance(step, side, () => undefined),
-        )
-        const all = (this.#progress.replays ??= {})
-        let name = `${ownerOf(step)} ${side} ${total.name}`
-        // Two outputs may write one table.
-        while (this.#replays.some(({ saved }) => saved === all[name])) name += '+'
-        const known = all[name]
-        const saved: Replayed = (all[name] = known?.[0] === stamp ? known : [stamp, ''])
-        const emit: Emit = (item) => {
-          this.failures.begin(total, item)
-          if (!this.failures.skips(total, item)) for (const take of entrances) take(item)
-        }
-        this.#replays.push(new Replay(state, total, saved, emit))
-      }
-    }
   }
 
   #openEffects(step: Asynchronous, emit: Emit): Emit {

@@ -6,7 +6,7 @@ import { UNSEEN, failureOf, placeOf, writeDeadLetter } from '../core/failures.ts
 import { targetsOf, type Program, type Source, type Target } from '../core/graph.ts'
 import type { Progress } from '../core/progress.ts'
 import type { Message } from '../core/shuffle.ts'
-import { Task, type Host } from '../core/task.ts'
+import { Task } from '../core/task.ts'
 import type { Input } from '../core/time/clocks.ts'
 import { NO_TIME } from '../core/time/time.ts'
 import { Alarm } from './alarm.ts'
@@ -64,7 +64,6 @@ export interface RunnerDeps {
   /** The runner does all work before this record. */
   readonly barrier: Barrier | undefined
   readonly serial: number
-  readonly joinedAt: Host['joinedAt']
   readonly skips: ReadonlyMap<string, Target>
   intake(): Intake
   /** Whether some task cannot keep up with its messages. */
@@ -129,7 +128,6 @@ export class Runner {
       inherited: changelog.inherited,
       skips: deps.skips,
       serial: deps.serial,
-      joinedAt: deps.joinedAt,
       topicOf: (topic) => layout.topic(topic),
       now: () => (this.#effects > 0 ? Date.now() : this.#nowMs),
       bytes: () => this.#outbox.bytes,
@@ -197,8 +195,7 @@ export class Runner {
   get isSettled(): boolean {
     const isRead = (inlet: Inlet): boolean =>
       !this.#takes(inlet) || inlet.feed.isAtEnd || (inlet.feed.peek()?.offset ?? -1) >= inlet.stopAt
-    const isIdle = this.#shuffle.isAtEnd && !this.#hasMore && !this.#isReplaying
-    const isDone = isIdle && this.#inlets.every(isRead)
+    const isDone = this.#shuffle.isAtEnd && !this.#hasMore && this.#inlets.every(isRead)
     return (isDone || this.#isShuffleBarred) && !this.#isChanged && this.#committing === null
   }
 
@@ -365,11 +362,6 @@ export class Runner {
     return barrier.offset === this.#shuffle.peek()?.offset
   }
 
-  /** A runner with a barrier only finishes the work before a failed record. */
-  get #isReplaying(): boolean {
-    return this.#task.isReplaying && this.#deps.intake() === 'all' && !this.#deps.barrier
-  }
-
   #mustPause(): boolean {
     this.#nowMs = Date.now()
     return this.#nowMs > this.#sliceEndMs || this.#task.isFull || this.#isCrowded
@@ -470,11 +462,6 @@ export class Runner {
       const isHeld =
         this.#deps.isCongested() ||
         [...task.gates.values()].some(({ backlog }) => backlog > HELD_MAX)
-      if (this.#isReplaying && !isHeld && !this.#credit.isSpent) {
-        if (this.#mustPause() || !task.replay()) return false
-        this.#credit.read++
-        continue
-      }
       let next: Inlet | undefined
       for (const inlet of this.#inlets) {
         if (!this.#takes(inlet) || (isHeld && !inlet.input.isAwaited)) continue

@@ -5,7 +5,7 @@ import { ProcessorError, messageOf } from '../core/error.ts'
 import type { Target } from '../core/graph.ts'
 import { Changelog } from './changelog.ts'
 import type { Member } from './control/member.ts'
-import { holderOf, joinedAtOf, type TaskInfo } from './control/roster.ts'
+import { holderOf, type TaskInfo } from './control/roster.ts'
 import { Gateway, passing, refusalOf } from './gateway.ts'
 import type { Layout } from './layout.ts'
 import { Runner, type Barrier } from './runner.ts'
@@ -108,13 +108,7 @@ export class Slot {
     for (const [record, isWanted] of this.#skips)
       skips.set(record, isWanted ? await layout.skipped() : (program.deadLetters as Target))
     const { starts = {}, serial = 0 } = member.stored ?? {}
-    const places = {
-      starts,
-      serial,
-      joinedAt: joinedAtOf(member.stored),
-      barrier: this.#barrier,
-      skips,
-    }
+    const places = { starts, serial, barrier: this.#barrier, skips }
     const settings = {
       commitMs,
       cacheBytes,

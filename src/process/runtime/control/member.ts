@@ -189,7 +189,7 @@ export class Member {
     const { name, program, version } = settings
     const { program: row, workers, tasks } = await readRoster(gateway, name)
     const stored = row?.value
-    const value = successorOf(stored, program, settings, layout.tasks, Date.now())
+    const value = successorOf(stored, program, settings, layout.tasks)
     const difference = stored?.tasks ? differenceOf(stored, program, version) : null
     const isOlder = stored?.tasks && stored.programs === undefined
     if ((difference ?? isOlder) && workers.size > 0) {

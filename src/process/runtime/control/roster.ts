@@ -29,12 +29,8 @@ export interface StateInfo {
   readonly sources?: readonly string[]
   /** Whether it keeps results until their time has come. */
   readonly emitsLater?: boolean
-  /** Whether a replay can give it all rows that it misses. */
-  readonly replays?: boolean
   /** The serial of the first program that has lacked it, while it is absent. */
   readonly leftAt?: number
-  /** When it has last begun without the rows of a total, in Unix ms. It rises each time. */
-  readonly joinedAt?: number | undefined
 }
 
 /** The entry `program`. Commit 72061b47 and a reset omit its optional parts. */
@@ -110,10 +106,6 @@ export async function readRoster(gateway: Gateway, name: string): Promise<Roster
     tasks: new Map(under<TaskInfo>('task/').map(([task, row]) => [Number(task), row])),
   }
 }
-
-/** Returns `StateInfo.joinedAt` by owner. */
-export const joinedAtOf = (stored: ProgramInfo | undefined): Map<string, number | undefined> =>
-  new Map(stored?.states?.map(([owner, { joinedAt }]) => [owner, joinedAt]))
 
 /** Returns the live worker that holds a task, or null. */
 export function holderOf({ tasks, workers }: Roster, task: number): string | null {

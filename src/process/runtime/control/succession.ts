@@ -2,11 +2,9 @@
 //
 // A state stays stored when its step leaves the program. A program that has run before may come
 // back without further ado, and its steps go on where they stopped. A step that takes rows from
-// another stateful step must have been present whenever that was, or get a replay (core/replay.ts).
+// another stateful step must have been present whenever that was, or it would lack rows.
 import { ProcessorError, START_OVER } from '../../core/error.ts'
 import { feedersOf, stepsOf, type Program, type Source, type Stateful } from '../../core/graph.ts'
-import { ownerOf } from '../../core/plan.ts'
-import { canReplay } from '../../core/replay.ts'
 import { partitionOf } from '../../core/shuffle.ts'
 import { addingWarning } from '../../operators/rows.ts'
 import type { Identity, ProgramInfo, StateInfo, StepInfo } from './roster.ts'
@@ -71,10 +69,9 @@ export function warningsAtStart(
       "An earlier release has begun the state, so a registry's string keys stay in quotes, and " +
         'outputs encode no keys, until a reset.',
     )
-  for (const [name, { leftAt, tables = '', replays }] of stored?.states ?? []) {
+  for (const [name, { leftAt, tables = '' }] of stored?.states ?? []) {
     if (
       leftAt === stored?.serial &&
-      !replays &&
       stepsOf(program, 'stateful').some(({ label }) => tables.includes(label))
     )
       warnings.push(`The step '${name}' misses rows from now on, so no rollback can bring it back.`)
@@ -92,15 +89,9 @@ export function warningsAtStart(
         'differently, give the step a new name.',
     )
   const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
-  for (const sink of stepsOf(program, 'sink')) {
-    const { label, inputs, isTable } = sink
+  for (const { label, inputs } of stepsOf(program, 'sink')) {
     for (const one of had.has(label) ? [] : feedersOf(inputs))
-      if (
-        one.kind === 'stateful' &&
-        one.isTable &&
-        had.has(one.label) &&
-        !(isTable && canReplay(program, one, sink))
-      )
+      if (one.kind === 'stateful' && one.isTable && had.has(one.label))
         warnings.push(
           `Step ${label} is new, and gets only the rows of ${one.label} ` +
             'that change from now on.',
@@ -154,7 +145,6 @@ export function successorOf(
   program: Program,
   { name, version, tasks, retired }: Identity,
   defaultTasks: number,
-  nowMs: number,
 ): ProgramInfo {
   const stored = found?.tasks && !found.programs ? upgraded(found, program) : found
   const refuse = (text: string, step?: string): never => {
@@ -183,12 +173,11 @@ export function successorOf(
         `'${owner.replace('>', '')}' has come from ${twin}, and would get its records again: ` +
           'keep that',
       )
-    states.set(owner, { sources, joinedAt: before.get(owner)?.joinedAt })
+    states.set(owner, { sources })
   }
   /** Equal for two steps that have missed the same records. */
   const absenceOf = (state: string): number =>
     shapes.has(state) ? (before.get(state)?.leftAt ?? 0) : -1
-  const stampOf = (owner: string): number => Math.max(nowMs, (before.get(owner)?.joinedAt ?? 0) + 1)
   const steps = stepsOf(program, 'stateful')
   for (const step of steps) {
     const { label, shape, timing } = step
@@ -198,13 +187,7 @@ export function successorOf(
     const nameOf = (one: Source | Stateful): string =>
       one.kind === 'source' ? `'${one.topic}'` : one.label
     const tables = feeders.map((all) => all.map(nameOf).sort().join(', ')).join(' and ')
-    const totals = feeders.flat().filter((one) => one.kind === 'stateful')
-    const state = {
-      ...states.get(step.name),
-      tables,
-      emitsLater: timing?.emitsLater === true,
-      replays: totals.every((one) => canReplay(program, one, step)),
-    }
+    const state = { ...states.get(step.name), tables, emitsLater: timing?.emitsLater === true }
     const oldShape = known.leftAt && !hasRun ? RETIRED : (shapes.get(step.name) ?? shape)
     const [is, was] = [describe(shape, state), describe(oldShape, { ...state, ...known })]
     if (is !== was) rename(label, `is "${is}", but its state is that of "${was}"`)
@@ -214,24 +197,15 @@ export function successorOf(
     for (const one of tables && known.tables === undefined ? (known.sources ?? []) : [])
       if (one.startsWith('table') && !owners.get(step.name)?.includes(one))
         rename(label, `has the rows of ${one}`)
-    for (const one of totals) {
-      if (absenceOf(one.name) === absenceOf(step.name)) continue
-      if (!canReplay(program, one, step))
+    for (const one of feeders.flat()) {
+      if (one.kind === 'stateful' && absenceOf(one.name) !== absenceOf(step.name))
         refuse(
           `Step ${label} would lack rows of ${one.label}, which has run without it: ` +
             'give both new names',
           label,
         )
-      state.joinedAt = stampOf(step.name)
     }
     states.set(step.name, state)
-  }
-  for (const sink of stepsOf(program, 'sink')) {
-    const isNew = sink.isTable && !stored?.steps.some(({ label }) => label === sink.label)
-    const hasRows = (one: Source | Stateful): boolean =>
-      one.kind === 'stateful' && shapes.has(one.name) && canReplay(program, one, sink)
-    if (isNew && feedersOf(sink.inputs).some(hasRows))
-      states.set(ownerOf(sink), { ...states.get(ownerOf(sink)), joinedAt: stampOf(ownerOf(sink)) })
   }
   for (const [state, shape] of shapes) {
     const known = before.get(state)
