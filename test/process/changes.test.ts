@@ -5,7 +5,7 @@ import { afterAll, describe, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import { Processor } from '../../src/process/processor.ts'
 import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
-import { successorOf } from '../../src/process/runtime/control/succession.ts'
+import { successorOf, warningsAtStart } from '../../src/process/runtime/control/succession.ts'
 import { runCli } from '../cli/harness.ts'
 import { SMALL, Stage, countsUpTo, eventually, isCommit, type Options } from './stage.ts'
 
@@ -19,13 +19,16 @@ const cli = ({ url, name }: Stage, command: string) =>
 
 describe('successorOf()', () => {
   type Build = (app: Processor) => unknown
+  let warnings: string[] = []
   const follow = (...releases: (Build | [Build, ...string[]])[]): unknown =>
     releases.reduce<ProgramInfo | undefined>((stored, release) => {
       const [build, ...retired] = Array.isArray(release) ? release : [release]
       const app = new Processor({ name: 'test' })
       build(app)
       const identity = { name: 'test', version: '', tasks: undefined, retired, continues: [] }
-      return successorOf(stored, Processor.programOf(app), identity, 1)
+      const next = successorOf(stored, Processor.programOf(app), identity, 1)
+      warnings = warningsAtStart(Processor.programOf(app), next, stored)
+      return next
     }, undefined)
   const counting = (app: Processor) => app.from('in').count('n')
   const regrouping: Build = (app) =>
@@ -42,11 +45,25 @@ describe('successorOf()', () => {
     expect(() => follow(joining('j', 't'), [counting, 'j'], joining('j', 't'))).not.toThrow()
   })
 
+  const other: Build = (app) => app.from('other').count('m').toTable('out')
+  const writing: Build = (app) => counting(app).toTable('out')
+  const nothing: Build = (app) => app.from('in').to('copy')
+
+  test.each<[number, Parameters<typeof follow>]>([
+    [1, [(app) => [counting(app), other(app)], (app) => [writing(app), other(app)]]],
+    [1, [writing, counting, [nothing, 'n'], writing]],
+    [0, [writing, [nothing, 'n'], writing]],
+    [0, [writing, writing]],
+  ])('warns %i times of an output that has missed rows', (count, releases) => {
+    follow(...releases)
+    expect(warnings.filter((text) => text.includes('has missed rows'))).toHaveLength(count)
+  })
+
   test.each<[RegExp, Parameters<typeof follow>]>([
     [/retired: \['j'\]/, [joining('j', 't'), counting]],
     [/a retired step/, [joining('j', 't'), [counting, 'j'], joining('j', 'u')]],
     [/rows of 'u'.*rows of 't'/, [joining('j', 't'), joining('j', 'u')]],
-    [/would lack rows of count\(n\)/, [counting, regrouping]],
+    [/would lack rows of count\(n\).*leave it out/, [counting, regrouping]],
     [/would lack rows of count\(n\)/, [regrouping, [counting, 'sizes'], regrouping]],
     [/has come from from\(in\)/, [counting, (app) => app.table('in').count('n')]],
     [

@@ -4,7 +4,14 @@
 // back without further ado, and its steps go on where they stopped. A step that takes rows from
 // another stateful step must have been present whenever that was, or it would lack rows.
 import { ProcessorError, START_OVER } from '../../core/error.ts'
-import { feedersOf, stepsOf, type Program, type Source, type Stateful } from '../../core/graph.ts'
+import {
+  feedersOf,
+  stepsOf,
+  upstreamOf,
+  type Program,
+  type Source,
+  type Stateful,
+} from '../../core/graph.ts'
 import { partitionOf } from '../../core/shuffle.ts'
 import { addingWarning } from '../../operators/rows.ts'
 import type { Identity, ProgramInfo, StateInfo, StepInfo } from './roster.ts'
@@ -88,14 +95,22 @@ export function warningsAtStart(
         'grouped, filtered or mapped them, until each changes. If this one does that ' +
         'differently, give the step a new name.',
     )
-  const had = new Set(former?.tasks ? former.steps.map(({ label }) => label) : [])
-  for (const { label, inputs } of stepsOf(program, 'sink')) {
-    for (const one of had.has(label) ? [] : feedersOf(inputs))
-      if (one.kind === 'stateful' && one.isTable && had.has(one.label))
-        warnings.push(
-          `Step ${label} is new, and gets only the rows of ${one.label} ` +
-            'that change from now on.',
-        )
+  const [before, graph] = [new Map(former?.states), former?.steps ?? []]
+  for (const { label, topic, inputs } of stepsOf(program, 'sink')) {
+    const had = graph.flatMap((one) => (one.label === label ? feedersIn(graph, one.inputs) : []))
+    for (const one of feedersOf(inputs)) {
+      if (one.kind !== 'stateful' || !one.isTable || !before.has(one.name)) continue
+      const leftAt = before.get(one.name)?.leftAt
+      if (
+        leftAt
+          ? leftAt === before.get(`>${topic}`)?.leftAt
+          : had.some((at) => at.label === one.label)
+      )
+        continue
+      warnings.push(
+        `Step ${label} has missed rows of ${one.label}, and gets only those that change from now on.`,
+      )
+    }
   }
   return warnings
 }
@@ -106,11 +121,11 @@ const printOf = (steps: readonly StepInfo[], version: string): number =>
     2 ** 31,
   )
 
-/** The labels of the sources that feed some steps without a state between. */
-const sourcesOf = (graph: readonly StepInfo[], inputs: readonly number[]): string[] =>
+/** The nearest sources and stateful steps before some steps. */
+const feedersIn = (graph: readonly StepInfo[], inputs: readonly number[]): StepInfo[] =>
   inputs.flatMap((at) => {
-    const { kind, label, inputs: before } = graph[at] as StepInfo
-    return kind === 'source' ? label : kind === 'stateful' ? [] : sourcesOf(graph, before)
+    const step = graph[at] as StepInfo
+    return step.kind === 'stateless' ? feedersIn(graph, step.inputs) : step
   })
 
 /** Returns the labels of each owner's sources. See `ownerOf`. */
@@ -118,7 +133,10 @@ function ownersIn(graph: readonly StepInfo[]): Map<string, string[]> {
   const owners = new Map<string, string[]>()
   for (const { kind, label, topic, inputs } of graph) {
     const name = kind === 'sink' ? `>${topic}` : kind === 'stateful' && label.split(/[()]/)[1]
-    if (name) owners.set(name, [...(owners.get(name) ?? []), ...sourcesOf(graph, inputs)])
+    const sources = feedersIn(graph, inputs).flatMap((one) =>
+      one.kind === 'source' ? one.label : [],
+    )
+    if (name) owners.set(name, [...(owners.get(name) ?? []), ...sources])
   }
   return owners
 }
@@ -198,12 +216,14 @@ export function successorOf(
       if (one.startsWith('table') && !owners.get(step.name)?.includes(one))
         rename(label, `has the rows of ${one}`)
     for (const one of feeders.flat()) {
-      if (one.kind === 'stateful' && absenceOf(one.name) !== absenceOf(step.name))
-        refuse(
-          `Step ${label} would lack rows of ${one.label}, which has run without it: ` +
-            'give both new names',
-          label,
-        )
+      if (one.kind !== 'stateful' || absenceOf(one.name) === absenceOf(step.name)) continue
+      // Only tables are read again, so a renamed total of streams would start from nothing.
+      const isRefilled = [...upstreamOf([one])].every((at) => at.kind !== 'source' || at.isTable)
+      const remedy = isRefilled ? 'give both new names' : 'leave it out'
+      refuse(
+        `Step ${label} would lack rows of ${one.label}, which has run without it: ${remedy}`,
+        label,
+      )
     }
     states.set(step.name, state)
   }
@@ -216,6 +236,9 @@ export function successorOf(
     }
     states.set(state, { ...known, leftAt: serial + 1 })
   }
+  for (const [owner, known] of before)
+    if (owner.startsWith('>') && !owners.has(owner))
+      states.set(owner, { leftAt: serial + 1, ...known })
   for (const step of steps) shapes.set(step.name, step.shape)
   return {
     steps: graph,
