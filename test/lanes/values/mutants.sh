@@ -15,11 +15,11 @@ mutant() {
 }
 
 mutant 'a second context claims an id' schemas/core/registry/resolve \
-  'while (!isFree(id)) id++' '' --chains 300
+  'while (!fits(id, state.contexts.keys())) id++' '' --chains 300
 mutant 'the default context gets every id' schemas/core/registry/resolve \
   "const [own = ''] = claims" "const own = ''; claims.length = 0" --chains 300
 mutant 'a withdrawn version renames' iceberg/core/rows/history \
   'versions.filter(isWithdrawn)' 'versions.slice(0, 0)' --chains 50 --seed 12
 mutant 'an unused version renames' iceberg/core/rows/history \
-  '(used === null || used.has(id) || USED + id in aliases)' 'true' --chains 750
+  'used.has(id) ||' 'true ||' --chains 750
 lane_end

@@ -96,15 +96,10 @@ export class Lake {
   }
 
   /** Returns the id of the schema. */
-  async register(source: SchemaSource, subject = 'clicks-value', id?: number): Promise<number> {
-    const body = JSON.stringify({ schema: source.text, schemaType: source.type, id })
+  async register(source: SchemaSource, subject = 'clicks-value'): Promise<number> {
+    const body = JSON.stringify({ schema: source.text, schemaType: source.type })
     const text = await this.#serve('POST /subjects/{subject}/versions', { subject, body })
     return (JSON.parse(text) as { id: number }).id
-  }
-
-  async import(source: SchemaSource, subject: string, id: number): Promise<void> {
-    await this.#serve('PUT /mode/{subject}', { subject, body: '{"mode":"IMPORT"}' })
-    await this.register(source, subject, id)
   }
 
   async deleteVersion(

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
-import { icebergRollback } from '../../../src/cluster/iceberg-rules.ts'
+import { icebergMark, icebergRollback } from '../../../src/cluster/iceberg-rules.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { restoreTables } from '../../../src/services/iceberg/broker/restore.ts'
@@ -256,4 +256,19 @@ test('A restore that loses nothing causes no warning of a loss', () =>
     await cluster.client.produce(lake.topic, ['later'])
     expect(await lake.expectLog()).toEqual([...ALL, 'later'])
     expect(cluster.logged('records that the log has lost')).toEqual([])
+  }))
+
+test('A restore finds the table in its store, whatever name that store had', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const lake = await aheadOfArchive(cluster)
+    const { member } = cluster.machine(1).broker
+    const name = icebergMark(lake.topic.topicId)
+    await member.controller.setProperty(name, 'main', 'second')
+    const image = member.image()
+    await cluster.machine(1).stop()
+    const ports = { ...TOOLS, clock: cluster.clock, store: cluster.bucket.connect(), generation: 1 }
+    const ends = () => ({ stableEnd: 2, archivedEnd: 2 })
+    expect(await restoreTables(ports, image, ends, () => undefined)).toMatchObject([
+      { name, value: 'main' },
+    ])
   }))

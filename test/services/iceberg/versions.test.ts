@@ -4,7 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import { columnNotes, rebuildReasons } from '../../../src/services/iceberg/core/rows/review.ts'
 import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
-import { object } from './columns.ts'
+import { object, proto } from './columns.ts'
 import { EAGER, Lake } from './lake.ts'
 import { avro, serializer } from './support.ts'
 
@@ -131,6 +131,61 @@ test.each([
   }),
 )
 
+test.each([
+  ['Avro', 'clicks-value', true],
+  ['Avro', 'Event', false],
+  ['Protobuf', 'clicks-value', false],
+])(
+  'A table asks for a rebuild if %s in %s takes a rename back, for good: %s',
+  (type, subject, isPermanent) =>
+    withLake(async (lake) => {
+      for (const name of ['price', 'net']) {
+        const aliases = name === 'net' ? ['price'] : []
+        const schema =
+          type === 'Avro'
+            ? avro([name, 'int', { aliases }])
+            : proto(`message M { int32 ${name} = 1; }`)
+        await lake.add(serializer(await lake.register(schema, subject), schema)({ [name]: 1 }))
+      }
+      await lake.deleteVersion(2, isPermanent, subject)
+      await lake.cluster.sleep(5000)
+      expect(await reasonsOf(lake)).toEqual([expect.stringContaining('withdrawn')])
+      if (isPermanent) return
+      await (
+        await lake.rebuild()
+      )()
+      expect([(await namesOf(lake)).includes('price'), await reasonsOf(lake)]).toEqual([true, []])
+    }),
+)
+
+test('A rename stays if its version is deleted after the old name has found a new use', () =>
+  withLake(async (lake) => {
+    const versions = [
+      avro(['price', 'int']),
+      avro(['net', 'int', { aliases: ['price'] }]),
+      avro(['net', 'int'], ['price', 'int', { default: 0 }]),
+    ]
+    for (const [at, version] of versions.entries())
+      await lake.add(
+        serializer(await lake.register(version), version)({ [at ? 'net' : 'price']: 1 }),
+      )
+    await lake.deleteVersion(2)
+    await (
+      await lake.rebuild()
+    )()
+    expect((await lake.rows()).map(({ net }) => net)).toEqual([1, 1, 1])
+  }))
+
+test("A topic's first subject takes no id that its records have from the default context", () =>
+  withLake(async (lake) => {
+    const order = avro(['qty', 'int'])
+    const value = serializer(await lake.register(order, 'orders-value'), order)({ qty: 3 })
+    await lake.add(value)
+    await lake.register(avro(['run', 'int']), ':.staging:clicks-value')
+    await lake.add(value)
+    expect(await namesOf(lake)).toEqual(['qty'])
+  }))
+
 test('Records of one name differ by their namespaces, except as versions of the subject', () =>
   withLake(async (lake) => {
     const add = async (name: string, subject?: string): Promise<void> => {
@@ -204,8 +259,8 @@ test('A topic with records takes another context only if its ids keep their sche
     async (lake) => {
       const [paid, refunded] = [avro(['paid', 'long']), avro(['refunded', 'long'])]
       for (const context of ['.test', '.copy'])
-        await lake.import(paid, `:${context}:clicks-value`, 1)
-      for (const prefix of [':.prod:', '']) await lake.import(refunded, `${prefix}clicks-value`, 1)
+        await lake.register(paid, `:${context}:clicks-value`)
+      for (const prefix of [':.prod:', '']) await lake.register(refunded, `${prefix}clicks-value`)
       expect(await lake.alter({ [CONTEXT]: '.test' })).toBeNull()
       await lake.add(serializer(1, paid)({ paid: 100 }))
       for (const context of ['.prod', '.empty', null]) {

@@ -10,7 +10,7 @@ import type { JobRunner } from '../core/jobs.ts'
 import type { Digest, DigestJob } from '../core/parquet/digest.ts'
 import { keyOfPath } from '../core/reader.ts'
 import { reaches } from '../core/rollback.ts'
-import { lastingColumns } from '../core/rows/review.ts'
+import { lastingColumns, type Lasting } from '../core/rows/review.ts'
 import type { Place } from '../core/table.ts'
 import { FILE_RAW_BYTES, type KnownFile } from '../core/upkeep.ts'
 import type { Tables } from '../core/writer.ts'
@@ -33,7 +33,7 @@ type Side = 'old' | 'oldLetters' | 'next' | 'nextLetters'
 /** The comparison of one range of offsets. */
 interface Pass {
   readonly range: Range
-  readonly columns: ReadonlyMap<number, string>
+  readonly columns: readonly Lasting[]
   readonly letters: readonly KnownFile[]
   readonly due: { readonly file: KnownFile; readonly side: Side }[]
   readonly sums: Readonly<Record<Side, Digest>>
@@ -63,11 +63,18 @@ function lossIn({ sums: { old, oldLetters, next, nextLetters }, columns }: Pass)
   const lost = Math.max(rows, rows + countOf(oldLetters) - countOf(nextLetters) - countOf(next, 0))
   if (lost > 0)
     return `it would lose ${lost} row${lost > 1 ? 's' : ''} that the log lacks or cannot decode`
-  for (const [id, name] of columns) {
-    if (String(old.get(id) ?? [0, 0]) !== String(next.get(id) ?? [0, 0]))
-      return `it would change values of the column ${name}`
-  }
-  return null
+  const totalOf = (digest: Digest, ids: readonly number[]): string =>
+    String(
+      ids.reduce(
+        ([count = 0, sum = 0], id) => [
+          count + countOf(digest, id),
+          (sum + (digest.get(id)?.[1] ?? 0)) | 0,
+        ],
+        [0, 0],
+      ),
+    )
+  const changed = columns.find(({ before, after }) => totalOf(old, before) !== totalOf(next, after))
+  return changed ? `it would change values of the column ${changed.path}` : null
 }
 
 /** One comparison. No file of either side may be deleted before its end. */

@@ -9,10 +9,17 @@ import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { SchemaKey } from '../../schemas/core/codec/framing.ts'
 import { qualified, topicPrefix } from '../../schemas/ports/contexts.ts'
 import type { SchemaSource } from '../../schemas/ports/schemas.ts'
-import { FIRST_COLUMNS, type Columns } from '../core/format/columns.ts'
+import { FIRST_COLUMNS, holdsText, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import type { Converted } from '../core/rows/convert.ts'
-import { audited, historyFor, idsToAudit, usedIds, withWithdrawn } from '../core/rows/history.ts'
+import {
+  audited,
+  historyFor,
+  idsToAudit,
+  purgedIds,
+  usedIds,
+  withWithdrawn,
+} from '../core/rows/history.ts'
 import { Subjects, VERSIONS, lastVersions, lengthOf, type Version } from '../core/rows/versions.ts'
 import { Arrivals } from './arrival.ts'
 import type { IcebergDeps } from './context.ts'
@@ -28,7 +35,7 @@ export class Converter {
   readonly #arrivals: Arrivals
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
-  #subjects = new Subjects([])
+  #subjects: Subjects
   /** Whether the topic has had JSON without a schema id. Only then do jobs carry the versions. */
   #hasPlainJson = false
   /** Names the registry, its revision and the context for which the rest was fetched. */
@@ -36,14 +43,30 @@ export class Converter {
   /** The state and the ids of the last review. */
   #reviewed = ''
 
-  constructor(deps: IcebergDeps, topicName: string) {
+  constructor(deps: IcebergDeps, topicName: string, signal: AbortSignal) {
     this.#deps = deps
     this.#topic = topicName
-    this.#arrivals = new Arrivals(deps, topicName)
+    this.#subjects = new Subjects(topicName, [])
+    this.#arrivals = new Arrivals(deps, topicName, signal)
   }
 
   /** Converts all reads, or those before the result's `stop`. */
   async convert(
+    reads: readonly Read[],
+    columns: Columns,
+    listsRefusals: boolean,
+  ): Promise<Converted> {
+    const readMs = this.#deps.ports.clock.monotonicMs()
+    const converted = await this.#convert(reads, columns, listsRefusals)
+    // Plain JSON names no version for which to wait.
+    const beginsText = holdsText(converted.columns) && !holdsText(columns)
+    const mayBeEarly = beginsText || (this.#hasPlainJson && converted.deadLetters.length > 0)
+    if (!mayBeEarly || this.#registry !== 'own' || !(await this.#arrivals.level(readMs)))
+      return converted
+    return this.#convert(reads, columns, listsRefusals)
+  }
+
+  async #convert(
     reads: readonly Read[],
     columns: Columns,
     listsRefusals: boolean,
@@ -58,7 +81,7 @@ export class Converter {
     const views = reads.map(({ batches }) => batches)
     const run = () => {
       const versions = this.#hasPlainJson ? this.#subjects.own : undefined
-      const history = historyFor(this.#subjects.all, columns, this.#schemas.values())
+      const history = historyFor(this.#subjects, columns, this.#schemas.values())
       // Until the copy of the registry exists, the source's ids would count as foreign.
       const isEarly = this.#registry === 'none' && this.#arrivals.link !== undefined
       const origins = isEarly ? null : originsOf(member.image(), this.#topic)
@@ -96,9 +119,10 @@ export class Converter {
     )
     await this.#addSubjects(sources)
     this.#reviewed = state
-    const { withdrawn } = historyFor(this.#subjects.all, columns, [])
-    if (audit === null) return withWithdrawn(columns, withdrawn)
-    return audited(columns, { versions: this.#subjects.all.flat(), withdrawn }, sources)
+    const { withdrawn } = historyFor(this.#subjects, columns, [])
+    const versions = this.#subjects.all.flat()
+    if (audit !== null) return audited(columns, { versions, withdrawn }, sources)
+    return withWithdrawn(columns, [...withdrawn, ...purgedIds(columns, versions)])
   }
 
   /** Another registry may own the topic of schemas. Waiting for it would stall the table. */
@@ -129,17 +153,16 @@ export class Converter {
     const registryId = historyOf(member.image(), member.image().topicByName(SCHEMAS_TOPIC)?.id)
     const state = `${registryId} ${this.#prefix} ${await schemas.revision()}`
     if (state === this.#state) return
-    this.#subjects = new Subjects(await this.#versionsIn(this.#prefix))
+    this.#subjects = new Subjects(this.#topic, await this.#versionsOf(this.#subject))
     this.#forget()
     this.#state = state
   }
 
   #addSubjects(sources: Iterable<SchemaSource | null> = this.#schemas.values()): Promise<void> {
-    return this.#subjects.add(sources, (context) => this.#versionsIn(context))
+    return this.#subjects.add(sources, (subject) => this.#versionsOf(subject))
   }
 
-  async #versionsIn(prefix: string): Promise<Version[]> {
-    const subject = qualified(prefix, `${this.#topic}-value`)
+  async #versionsOf(subject: string): Promise<Version[]> {
     const find = (version?: number) => this.#deps.schemas.bySubject(subject, version, true)
     return this.#registry === 'own' ? lastVersions(find) : []
   }
@@ -160,7 +183,7 @@ export class Converter {
       const find = () =>
         typeof key === 'number' ? schemas.byId(key, scope) : schemas.byGuid(key, scope)
       const source = this.#registry === 'foreign' ? null : await find()
-      if (source === null && pending.has(key)) return
+      if ((source === null || source.isUnclaimed) && pending.has(key)) return
       pending.delete(key)
       this.#arrivals.settle(key)
       this.#schemas.set(key, source)

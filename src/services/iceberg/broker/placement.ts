@@ -7,10 +7,10 @@ import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts
 import { icebergMark, icebergMove } from '../../../cluster/iceberg-rules.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
 import type { ObjectStore, StoreCall } from '../../../ports/object-store.ts'
-import { firstObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { firstObjects, hasObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { icebergHeadKey } from '../core/head.ts'
-import { TableWriter, type RebuildRequest, type WriterDeps } from '../core/writer.ts'
+import { TableWriter, type WriterDeps } from '../core/writer.ts'
 import type { IcebergDeps } from './context.ts'
 
 /** Lets `signal` cancel every request to a store. */
@@ -58,28 +58,38 @@ export class Placement {
     return this.#deps.member.image().property(icebergMove(this.#topicId)) ?? null
   }
 
-  /** Brings the tables closer to the wanted store. */
-  async move(rebuild: RebuildRequest): Promise<void> {
+  /** Brings the tables to the wanted store. With `mayLose`, it gives up a store that is gone. */
+  async move(rebuildId: number, mayLose: boolean): Promise<void> {
     const { marked, wanted, moving } = this
     if (moving !== null) {
       for (const name of JSON.parse(moving) as string[])
         await this.#empty(name, () => this.marked === name || this.moving !== moving)
-      return this.#set(icebergMove, moving, null)
+      await this.#set(icebergMove, moving, null)
     }
+    if (marked === wanted) return
     if (marked !== null && wanted === null) await this.#empty(marked, () => this.wanted !== null)
-    if (marked !== null && wanted !== null) await this.#copy(marked, wanted, rebuild)
+    const isGone = mayLose && !this.#deps.tiering?.tier.stores.some(({ name }) => name === marked)
+    if (marked !== null && wanted !== null && !isGone) await this.#copy(marked, wanted, rebuildId)
     if (this.wanted === wanted) await this.#set(icebergMark, marked, wanted)
   }
 
-  async #copy(marked: string, wanted: string, rebuild: RebuildRequest): Promise<void> {
+  async #copy(marked: string, wanted: string, rebuildId: number): Promise<void> {
     const [{ store: from }, deps] = [this.#open(marked), this.writerDeps(wanted)]
+    const prefix = icebergPrefix(this.#topicId)
+    const isTaken = (await deps.store.head(icebergHeadKey(this.#topicId))) !== null
+    if (isTaken || (await hasObjects(deps.store, `${prefix}aside/`))) {
+      const text = `The store ${wanted} has another table of this topic under ${prefix}`
+      throw new OperatingError(
+        'refused',
+        `${text}: remove that, or put ${marked} first in tier.stores`,
+      )
+    }
     await this.#set(icebergMove, null, JSON.stringify([marked, wanted]))
-    await this.#empty(wanted, () => this.marked === wanted)
-    for await (const { key } of listUnordered(from, `${icebergPrefix(this.#topicId)}aside/`)) {
+    for await (const { key } of listUnordered(from, `${prefix}aside/`)) {
       const found = await from.get(key)
       if (found !== null) await deps.store.put(key, found.bytes)
     }
-    await TableWriter.copy(from, deps, rebuild)
+    await TableWriter.copy(from, deps, rebuildId)
   }
 
   async #set(nameOf: typeof icebergMark, from: string | null, to: string | null): Promise<void> {

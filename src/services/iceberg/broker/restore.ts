@@ -5,9 +5,10 @@
 // A table that the restore cannot change gets a property in the metadata. Its next writer does the
 // rollback before it adds a row.
 import { OperatingError } from '../../../base/errors.ts'
-import { icebergMark, icebergRollback } from '../../../cluster/iceberg-rules.ts'
+import { icebergMark, icebergMove, icebergRollback } from '../../../cluster/iceberg-rules.ts'
 import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../../../cluster/image.ts'
 import type { MetadataRecord } from '../../../cluster/records.ts'
+import { MAIN_STORE } from '../../../config/broker-values.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { RecordTools } from '../../../record/section.ts'
 import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
@@ -61,10 +62,17 @@ export async function restoreTables(
     const outcome = await attempt(ports, topic, rollback)
     const table = `The Iceberg table of ${topic.name}`
     const aside = asidePrefix(id, ports.generation)
+    const set = (name: string, value: string | null): void => {
+      if ((image.property(name) ?? null) !== value)
+        records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name, value })
+    }
+    // The stores may have other names now. This one is the main store.
+    set(icebergMove(id), null)
+    if (isMarked && (await ports.store.head(icebergHeadKey(id))) !== null)
+      set(icebergMark(id), MAIN_STORE)
     if (typeof outcome === 'string') {
       warn(`${table} may have rows that the log lacks until a broker can update it: ${outcome}`)
-      const property = { name: icebergRollback(id), value: JSON.stringify(rollback) }
-      records.push({ kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, ...property })
+      set(icebergRollback(id), JSON.stringify(rollback))
     } else if (outcome > 0 || (await hasObjects(ports.store, aside))) {
       // An interrupted attempt may have moved the rows.
       warn(

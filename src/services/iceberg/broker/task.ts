@@ -93,7 +93,7 @@ export class TableTask {
     this.#placement = new Placement(deps, id, signal)
     this.#records = new TopicRecords(deps, id, signal)
     this.#stagedRecords = new TopicRecords(deps, id, signal)
-    this.#converter = new Converter(deps, name)
+    this.#converter = new Converter(deps, name, signal)
     this.#upkeep = new Upkeep(deps, signal)
     this.#currentMs = this.#passMs = this.#nowMs
   }
@@ -180,7 +180,7 @@ export class TableTask {
     if (!topic || !values || marked === null || marked !== wanted || moving !== null) {
       this.#writer = null
       this.#fillMs = 0
-      await this.#placement.move(request)
+      await this.#placement.move(id, request.isPending && values?.lossyRebuildId === id)
       return 1
     }
     if (this.#writer === null) this.#comparison = null
@@ -193,7 +193,10 @@ export class TableTask {
     const rebuilds = request.isPending && (id > writer.rebuilt || writer.isBroken)
     if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
     await this.#rollBack(writer, writerDeps, rebuilds)
-    if (isDue && !writer.isBroken) await this.#append(writer, startMs)
+    if (isDue && !writer.isBroken) {
+      await this.#review(writer)
+      await this.#append(writer, startMs)
+    }
     // The next round does the rollback that this pass has requested.
     if (member.image().property(icebergRollback(this.#topicId)) !== undefined) return rewriteMs || 1
     if (rebuilds) await this.#rebuild(writer, writerDeps, topic, values)
@@ -202,7 +205,6 @@ export class TableTask {
     let hasMore = false
     if (!writer.isBroken) {
       await writer.hint()
-      if (isDue) await this.#review(writer)
       this.#examine(writer, writerDeps)
       if (request.isPending && writer.rebuilt >= id) await this.#acknowledge(id)
       const starts = startsOf(this.#records)

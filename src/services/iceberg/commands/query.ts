@@ -172,7 +172,11 @@ async function createViews(
     const files = await gathering.finally(() => progress.clear())
     const needs = { fields, times, usesErrors: /kafka_(error|bytes)/i.test(sql) }
     const lacks = await withProgress(io, engine, createView(engine, name, files, needs))
-    lacks.push(...doubtsOf(files.columns, fields), ...ambiguousNames(files.columns, names))
+    lacks.push(
+      ...files.notes,
+      ...doubtsOf(files.columns, fields),
+      ...ambiguousNames(files.columns, names, fields === null),
+    )
     if (origin.logs.isArchive && files.files.length + files.deadLetters.length === 0) {
       lacks.push('the bucket has none of its records; add --bootstrap to read the brokers')
     }

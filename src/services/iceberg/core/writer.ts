@@ -126,17 +126,17 @@ export class TableWriter {
     if (found !== null && stores.some(isAt)) return found
     const writer = new TableWriter(deps)
     writer.#token = found && found.#token
-    await writer.#begin(deps.store, rebuild)
+    await writer.#begin(deps.store, rebuild?.id ?? 0, rebuild?.isPending === true)
     return writer
   }
 
-  /** Copies the tables of another store into one that has none. Throws like `open`. */
-  static copy(from: ObjectStore, deps: WriterDeps, rebuild: RebuildRequest): Promise<void> {
-    return new TableWriter(deps).#begin(from, rebuild)
+  /** Copies the tables of another store into one that has none. Throws `corrupt` for damaged ones. */
+  static copy(from: ObjectStore, deps: WriterDeps, rebuilt: number): Promise<void> {
+    return new TableWriter(deps).#begin(from, rebuilt, false)
   }
 
-  /** Publishes new tables with the rows that `from` has. A rebuild may replace damaged ones. */
-  async #begin(from: ObjectStore, rebuild?: RebuildRequest): Promise<void> {
+  /** Publishes new tables with the rows that `from` has. With `rebuilds`, damaged ones give none. */
+  async #begin(from: ObjectStore, rebuilt: number, rebuilds: boolean): Promise<void> {
     const { topicId, crypto } = this.#deps
     async function* copies(files: TableContents['files']) {
       for (const { key, day, rows, bytes, statistics, origin } of files) {
@@ -160,8 +160,8 @@ export class TableWriter {
       }
       return found && { tables, rebuilt: found.head.rebuilt ?? 0 }
     }
-    const next = await (rebuild?.isPending ? copy().catch(unlessCorrupt) : copy())
-    await this.#publish(next ?? { rebuilt: rebuild?.id ?? 0 })
+    const next = await (rebuilds ? copy().catch(unlessCorrupt) : copy())
+    await this.#publish(next ?? { rebuilt })
   }
 
   /** Reads the tables, whatever URL they name. Returns null if there are none. */

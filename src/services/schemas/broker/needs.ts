@@ -2,8 +2,10 @@
 // record, so a topic may be named although none of its records has the schema.
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
+import { SCHEMAS_TOPIC, hasUserRecords } from '../../../cluster/topic-name.ts'
 import { UNCOMMITTED } from '../../../ports/upstream.ts'
 import { contextOf, qualified, topicOf, topicPrefix } from '../ports/contexts.ts'
+import { validates } from '../ports/payloads.ts'
 import type { RegistryClient } from '../ports/schemas.ts'
 
 const NAMES_MAX = 20
@@ -20,13 +22,15 @@ export async function hasRecords(
   return false
 }
 
-/** Returns a sentence on the topics whose records may need a subject's schemas, or undefined. */
+/** Returns a sentence on the topics that may need a subject's schemas. `subjects` are all. */
 export async function deletionWarning(
   deps: Shared,
   subject: string,
   client: RegistryClient,
+  subjects: readonly string[],
 ): Promise<string | undefined> {
   const context = contextOf(subject)
+  const withSubjects = new Set(subjects.map(topicOf))
   const uses = ({ name, configs }: TopicImage): boolean => {
     if (!client.may('readSubject', `${context}${name}-value`)) return false
     const { schemaContext, schemaRules: rules } = deps.settings.topic(configs)
@@ -34,7 +38,14 @@ export async function deletionWarning(
       return false
     if (topicOf(subject) !== null) return topicOf(subject) === name
     const isByRecord = [rules?.key, rules?.value].some((rule) => rule?.strategy === 'record')
-    return isByRecord || subject.startsWith(`${name}-`, context.length)
+    if (isByRecord || subject.startsWith(`${name}-`, context.length)) return true
+    // Producers choose their strategy, whatever the settings say.
+    return (
+      name !== SCHEMAS_TOPIC &&
+      hasUserRecords(name) &&
+      !validates((setting) => configs.get(setting)) &&
+      !withSubjects.has(name)
+    )
   }
   const names: string[] = []
   for (const topic of [...deps.member.image().allTopics()].filter(uses)) {

@@ -19,7 +19,8 @@ import { Code, refuse } from '../core/registry/errors.ts'
 import { STRICT } from '../core/registry/reads.ts'
 import { Registry, type RegistryPorts, type Reply } from '../core/registry/registry.ts'
 import { flag } from '../core/registry/request.ts'
-import { subjectsOf, topicPrefix } from '../ports/contexts.ts'
+import { TOPIC_STATE, type TopicState } from '../core/registry/resolve.ts'
+import { subjectsOf, topicOf, topicPrefix } from '../ports/contexts.ts'
 import { validates } from '../ports/payloads.ts'
 import type { RegistryClient, RegistryRequest, Served } from '../ports/schemas.ts'
 import { namesContext, serveClient } from './access.ts'
@@ -124,10 +125,13 @@ export class SchemaService {
     }
     let warning: string | undefined
     const served = await serveClient(request, client, async (checked) => {
-      const reply = await this.#call(checked)
       const { route, subject } = checked
-      if (reply.code === 0 && route.startsWith('DELETE /subjects') && flag(checked, 'permanent'))
-        warning = await deletionWarning(this.#deps, subject, client)
+      const more = route.startsWith('POST') && { [TOPIC_STATE]: [this.#stateOf(subject)] }
+      const reply = await this.#call({ ...checked, query: { ...checked.query, ...more } })
+      if (reply.code === 0 && route.startsWith('DELETE /subjects') && flag(checked, 'permanent')) {
+        const all = await this.find<string[]>('GET /subjects', { item: '' }).catch(() => null)
+        warning = await deletionWarning(this.#deps, subject, client, all ?? [])
+      }
       return reply
     })
     return { ...served, warning }
@@ -138,6 +142,13 @@ export class SchemaService {
     const { member, log } = this.#deps
     if (!isRegistryTopic(member.image().topicByName(SCHEMAS_TOPIC))) return 0
     return (await log.bounds({ topic: SCHEMAS_TOPIC, partition: 0 }).catch(asRetry)).end
+  }
+
+  #stateOf(subject: string): TopicState {
+    const { member, settings } = this.#deps
+    const configs = member.image().topicByName(topicOf(subject) ?? '')?.configs
+    if (configs === undefined) return 'absent'
+    return settings.topic(configs).schemaContext === undefined ? 'open' : 'named'
   }
 
   /** Returns the parameters that find the ids of a topic's records, or of a context. */

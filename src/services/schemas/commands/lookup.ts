@@ -94,10 +94,7 @@ export class RegistryClient {
         `${path}${path.includes('?') ? '&' : '?'}topic=${encodeURIComponent(topic)}`,
       ).catch(unlessAbsent)
       if (json !== null) await visit(json)
-      const context = contextOf(json?.subject ?? '')
-      return (
-        json && { ...json, context, type: json.schemaType ?? 'AVRO', text: json.schema, references }
-      )
+      return json && { ...json, type: json.schemaType ?? 'AVRO', text: json.schema, references }
     })
   }
 

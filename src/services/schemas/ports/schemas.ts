@@ -21,10 +21,12 @@ export interface SchemaSource {
   readonly text: string
   /** All direct and indirect references. Each comes after those that it needs. */
   readonly references: readonly NamedText[]
-  /** The prefix of the context in which it was found, or ''. */
-  readonly context?: string
+  /** If it was found by id for a topic: a subject that has it, if possible one of the topic's. */
+  readonly owner?: string | undefined
   /** Set if it was found by id for a topic, and a writer could have meant another context. */
   readonly isContested?: boolean | undefined
+  /** Set if it was found by id for a topic whose subjects have not had that id. */
+  readonly isUnclaimed?: boolean
   /** Set in place of a text if the topic's id has no one schema. It is a clause. */
   readonly refusal?: string
 }
@@ -44,6 +46,8 @@ export interface SubjectVersion extends RegisteredSchema {
   readonly subject: string
   readonly version: number
   readonly isDeleted?: boolean
+  /** Whether it was the latest when it was deleted, if that is recorded. */
+  readonly isWithdrawn?: boolean | undefined
 }
 
 /** The subject of a version, and whether the version is soft-deleted. */

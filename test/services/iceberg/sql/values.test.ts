@@ -268,20 +268,22 @@ describe('a version whose records are not read', () => {
     const rows = await rowsOf(
       1,
       [proto('message M { N n = 1; } message N { int32 a = 1; }'), { n: { a: 1 } }],
-      [proto('message M { repeated N n = 1; } message N { int32 b = 1; int32 a = 2; }')],
+      [
+        proto('message M { repeated N n = 1; } message N { int32 b = 1; int32 a = 2; }'),
+        { n: [{ b: 2 }] },
+      ],
     )
     expect(rows).toEqual(['{"n":[{"b":1,"a":null}]}'])
   })
 
-  test('joins the names of an Avro field, and changes no type', async () => {
-    const rows = await rowsOf(
-      2,
-      [event(['a', 'int']), { a: 1 }],
-      [event(['b', 'string', 'a'])],
-      [record({ c: 'int' }, 'Other')],
-      [event(['c', 'int', 'b']), { c: 3 }],
+  test('renames nothing, and a query that may have skipped its records says so', async () => {
+    const topic = await topicOf([[{ price: 'int' }, '{"price":1}']])
+    await register(http, `${topic}-value`, { ...event(['net', 'int', 'price']), name: 'Row' })
+    expect(await lines(`SELECT price FROM ${topic}`)).toEqual(['{"price":1}'])
+    const { out, err } = await query(
+      `SELECT price FROM ${topic} WHERE kafka_timestamp > '2001-01-01'`,
     )
-    expect(rows).toEqual(['{"c":1}', '{"c":3}'])
+    expect([out, err]).toEqual(['{"price":1}\n', expect.stringContaining('version 2 renames')])
   })
 })
 
@@ -566,6 +568,38 @@ describe('a doubt', () => {
     })
     expect((await consumed).out).toBe(`${text}\n${text}\n`)
   })
+
+  test.each(['defaults', 'schema'])(
+    'does not arise if a split field meets lost %s',
+    async (lost) => {
+      const topic = await topicOf([], ICEBERG)
+      const version = (items: string, ...more: object[]) => ({
+        type: 'record',
+        name: 'Row',
+        fields: [
+          { name: 'sizes', type: { type: 'array', items } },
+          { name: 'fee', type: 'int', default: 7 },
+          ...more,
+        ],
+      })
+      for (const items of ['int', 'double']) {
+        const id = await register(http, `${topic}-value`, version(items))
+        await send(http, `/v1/topics/${topic}/records?schema=${id}`, [{ value: { sizes: [1] } }])
+      }
+      await send(http, `/v1/topics/${topic}/records`, [{ value: { sizes: [1.5] } }])
+      const all = { out: '{"fee":21,"n":3}\n' }
+      await expect
+        .poll(async () => (await http(`/iceberg/v1/namespaces/topics/tables/${topic}`)).text(), {
+          timeout: 60_000,
+        })
+        .toContain('"total-records":"3"')
+      for (const flag of lost === 'schema' ? ['', '?permanent=true'] : [])
+        await http(`/subjects/${topic}-value/versions/1${flag}`, { method: 'DELETE' })
+      await fromTable(`SELECT sum(fee)::INT AS fee, count(sizes) AS n FROM ${topic}`).toMatchObject(
+        all,
+      )
+    },
+  )
 
   test('about the topics that need a schema comes with its permanent deletion', async () => {
     const topic = await topicOf([[{ paid: 'int' }, '{"paid":5}']])

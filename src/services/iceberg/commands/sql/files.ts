@@ -52,9 +52,17 @@ export interface LocalFile {
   readonly schemaId: number
 }
 
-/** The files of a topic. Each record in the selected times is a row in one of them. */
-export interface TopicFiles {
+/** The state from which a conversion continues. */
+export interface Start {
   readonly columns: Columns
+  /** Whether plain JSON is text, and is not read with a schema. */
+  readonly takesText: boolean
+}
+
+/** The files of a topic. Each record in the selected times is a row in one of them. */
+export interface TopicFiles extends Start {
+  /** Clauses on what the files leave open. */
+  readonly notes: readonly string[]
   readonly files: readonly LocalFile[]
   /** The records that do not fit the columns. */
   readonly deadLetters: readonly LocalFile[]
@@ -69,8 +77,7 @@ class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS
   /** Without a table, no schema changes the answers about plain JSON. */
   takesText = true
-  /** Whether it skips records, and so cannot tell which versions have some. */
-  isPartial = false
+  readonly notes: string[] = []
   readonly files: LocalFile[] = []
   readonly deadLetters: LocalFile[] = []
   readonly #sources: Sources
@@ -142,16 +149,15 @@ class Gatherer implements TopicFiles {
     const source = key === VERSIONS ? null : await registry.source(key, this.#name)
     if (key !== VERSIONS)
       this.#schemas.set(key, source && { ...(typeof key === 'number' && { id: key }), ...source })
-    const load = (context: string): Promise<Version[]> =>
-      lastVersions((at) => registry.version(`${context}${this.#name}-value`, at, true)).catch(
-        (error: unknown) => {
-          // Records with ids can do without a subject that is forbidden.
-          if (key === VERSIONS || (error as { status?: number }).status !== 403) throw error
-          return []
-        },
-      )
-    if (key === VERSIONS) this.#versions = await load('')
-    this.#subjects ??= new Subjects(this.#versions ?? (await load('')))
+    const load = (subject: string): Promise<Version[]> =>
+      lastVersions((at) => registry.version(subject, at, true)).catch((error: unknown) => {
+        // Records with ids can do without a subject that is forbidden.
+        if (key === VERSIONS || (error as { status?: number }).status !== 403) throw error
+        return []
+      })
+    const own = `${this.#name}-value`
+    if (key === VERSIONS) this.#versions = await load(own)
+    this.#subjects ??= new Subjects(this.#name, this.#versions ?? (await load(own)))
     await this.#subjects.add([this.#schemas.get(key) ?? null], load)
   }
 
@@ -164,24 +170,24 @@ class Gatherer implements TopicFiles {
   }
 
   get #lineage(): Lineage {
-    const named = this.isPartial ? null : this.#schemas.values()
-    return historyFor(this.#subjects?.all ?? [], this.columns, named)
+    return historyFor(
+      this.#subjects ?? new Subjects(this.#name, []),
+      this.columns,
+      this.#schemas.values(),
+    )
   }
 
-  /** Adds the fields of the versions that have no records here. */
-  async addVersions(): Promise<void> {
+  /** Returns the columns with the fields of unread versions, and those of them that rename. */
+  async withVersions(): Promise<[Columns, Version[]]> {
     const { ranks, withdrawn } = this.#lineage
-    const versions = (this.#subjects?.all ?? []).flatMap((all) =>
+    const versions = (this.#subjects?.named ?? []).flatMap((all) =>
       all.filter(({ id = 0, version }) => version <= (all[0]?.version ?? 0) && !withdrawn.has(id)),
     )
-    if (versions.length === 0) return
+    if (versions.length === 0) return [this.columns, []]
     const used = new Set(Array.from(this.#schemas.values(), idOf))
     const history = { versions, ranks, compile: await this.#compiler() }
-    this.columns = withAllVersions(
-      history,
-      this.columns,
-      ({ id = 0 }) => this.isPartial || used.has(id),
-    )
+    const [columns, skipped] = withAllVersions(history, this.columns)
+    return [columns, skipped.filter(({ id = 0 }) => !used.has(id))]
   }
 
   async #compiler(): Promise<ConvertTools['compile']> {
@@ -236,12 +242,11 @@ export async function gatherFiles(
   topic: Topic,
   times: Times | null,
   usesFields: boolean,
-  first: Columns = FIRST_COLUMNS,
+  first?: Start,
 ): Promise<TopicFiles> {
   const { logs, store } = sources
   const gatherer = new Gatherer(sources, topic.name)
-  gatherer.columns = first
-  gatherer.isPartial = times !== null
+  if (first) Object.assign(gatherer, first)
   const tables = store && (await readTables(store, topic.id))
   if (store !== null && tables !== null) {
     const { topics: table, dead_letters: refused } = tables
@@ -280,7 +285,19 @@ export async function gatherFiles(
   if (times !== null && gatherer.files.length === 0)
     await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
   // A table has seen all its records, and its readers must find the same names here.
-  if (usesFields && tables === null) await gatherer.addVersions()
+  if (usesFields && tables === null) {
+    let [columns, renaming] = await gatherer.withVersions()
+    if (times !== null && renaming.length > 0) {
+      await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+      ;[columns, renaming] = await gatherer.withVersions()
+      // The table that a second gathering starts from has seen them all.
+      for (const { version } of first ? [] : renaming)
+        gatherer.notes.push(
+          `version ${version} renames a field, which counts if it has records at other times`,
+        )
+    }
+    gatherer.columns = columns
+  }
   // Without rows the topic may have no schema, so the query must also work without a registry.
   if (usesFields && gatherer.files.length === 0)
     await gatherer.addLatestColumns().catch(() => undefined)

@@ -2,7 +2,7 @@
 // changes the records are converted again, from the columns that a rebuild starts with. If the log
 // lacks any of the rows, the view joins what it can.
 import type { Columns } from '../../core/format/columns.ts'
-import { staleReasons } from '../../core/rows/history.ts'
+import { isSuspect } from '../../core/rows/history.ts'
 import {
   columnsForRebuild,
   doubtfulFields,
@@ -10,7 +10,7 @@ import {
   olderRows,
   splitFields,
 } from '../../core/rows/review.ts'
-import type { Sources, TopicFiles } from './files.ts'
+import type { LocalFile, Sources, Start, TopicFiles } from './files.ts'
 import type { Logs } from './logs.ts'
 
 /** Joined structs can show further splits inside them. */
@@ -34,8 +34,8 @@ export function doubtsOf(columns: Columns, fields: readonly string[] | null): st
 export async function gatherJoined(
   sources: Sources,
   fields: readonly string[] | null,
-  gather: (sources: Sources, first?: Columns) => Promise<TopicFiles>,
-  count: (files: TopicFiles) => Promise<number>,
+  gather: (sources: Sources, first?: Start) => Promise<TopicFiles>,
+  count: (files: readonly LocalFile[]) => Promise<number>,
 ): Promise<TopicFiles> {
   const ends: number[] = []
   const range: Logs['range'] = async (topic, partition, fromMs) => {
@@ -45,11 +45,20 @@ export async function gatherJoined(
   const pinned = { ...sources, logs: { ...sources.logs, range } }
   let files = await gather(pinned)
   for (let round = 0; round < ROUNDS_MAX && fields?.length !== 0; round++) {
-    const { columns } = files
-    if (splitFields(columns, fields, ['plain']).length + staleReasons(columns).length === 0) break
-    const again = await gather({ ...pinned, store: null }, columnsForRebuild(columns))
-    // A table outlives compaction, retention and a lagging archive.
-    if ((await count(again)) !== (await count(files))) break
+    const { columns, takesText } = files
+    if (splitFields(columns, fields, ['plain']).length === 0 && !isSuspect(columns, true, true))
+      break
+    const again = await gather(
+      { ...pinned, store: null },
+      { columns: columnsForRebuild(columns), takesText },
+    )
+    // A table outlives compaction, retention, a lagging archive and the deletion of a schema.
+    const gained = (await count(again.files)) - (await count(files.files))
+    if (
+      gained < 0 ||
+      gained !== (await count(files.deadLetters)) - (await count(again.deadLetters))
+    )
+      break
     files = again
   }
   return files

@@ -134,18 +134,17 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
   const sourceOf = async ({ id, content, context }: Stored) => ({
     ...(await state()).sourceOf(content, context),
     id,
-    context,
   })
   return {
     origins: (topic) => image().then((found) => found && originsOf(found, topic)),
     async source(key, topic) {
       const reader = await readerOf(topic)
-      const { stored, refusal, isContested } =
+      const { stored, refusal, isContested, owner } =
         typeof key === 'number'
           ? resolveId(await state(), reader, key)
           : { stored: (await state()).byGuid(reader.context ?? '', key)[0] }
       if (refusal !== undefined) return { ...NO_SOURCE, refusal }
-      return stored ? { ...(await sourceOf(stored)), isContested } : null
+      return stored ? { ...(await sourceOf(stored)), isContested, owner } : null
     },
     async version(subject, version, deleted = false) {
       const { context } = await readerOf(topicOf(subject) ?? '')
@@ -157,6 +156,7 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
         ...(await sourceOf(found.stored)),
         version: found.version,
         isDeleted: found.isDeleted,
+        isWithdrawn: found.isWithdrawn,
       }
     },
   }

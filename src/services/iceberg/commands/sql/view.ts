@@ -95,12 +95,11 @@ function within(times: Times | null): string {
 /** Counts the records that lie within `times`. */
 export async function countRows(
   engine: Engine,
-  topic: TopicFiles,
+  all: readonly LocalFile[],
   times: Times | null,
 ): Promise<number> {
-  const groups = Map.groupBy(topic.files, ({ schemaId }) => schemaId).values()
   let count = 0
-  for (const files of [...groups, topic.deadLetters].filter(({ length }) => length > 0)) {
+  for (const files of Map.groupBy(all, ({ schemaId }) => schemaId).values()) {
     const sql = `SELECT count(*) FROM ${scanOf(files)} WHERE ${within(times)}`
     count += Number((await engine.rows(sql))[0]?.[0])
   }

@@ -1,6 +1,6 @@
 // Sums up the values of each column of a file, so that two tables can be compared however their
-// rows are divided into files. A value counts with its row, and alike in each type that Iceberg can
-// widen it to.
+// rows are divided into files. A value counts with its row, and a number counts as a double, so
+// that a wider type changes nothing.
 import { parquetMetadata } from 'hyparquet/src/metadata.js'
 import { crc32c } from '../../../../base/crc32c.ts'
 import type { RecordTools } from '../../../../record/section.ts'
@@ -29,23 +29,21 @@ function mix(hash: number, word: number): number {
   return Math.imul(product ^ (product >>> 15), 0x85ebca6b)
 }
 
-function hashOf({ view, values, type }: Leaf, at: number, size: number): number {
-  switch (type.element.type) {
-    case 'INT32':
-      return mix(view.getInt32(at, true), view.getInt32(at, true) >> 31)
-    case 'INT64':
-      return mix(view.getInt32(at, true), view.getInt32(at + 4, true))
-    case 'FIXED_LEN_BYTE_ARRAY':
-      return mix(view.getInt32(at + size - 4), view.getInt32(at + size - 8))
-    case 'FLOAT':
-    case 'DOUBLE': {
-      const number = size === 4 ? view.getFloat32(at, true) : view.getFloat64(at, true)
-      scratch.setFloat64(0, number)
-      return Number.isNaN(number) ? -1 : mix(scratch.getInt32(0), scratch.getInt32(4))
-    }
-    default:
-      return crc32c(values.subarray(at, at + size))
-  }
+function numberAt({ view, type }: Leaf, at: number, size: number): number | undefined {
+  const kind = type.element.type
+  if (kind === 'INT32') return view.getInt32(at, true)
+  if (kind === 'INT64') return view.getInt32(at + 4, true) * 2 ** 32 + view.getUint32(at, true)
+  if (kind === 'FLOAT') return view.getFloat32(at, true)
+  if (kind === 'DOUBLE') return view.getFloat64(at, true)
+  if (kind !== 'FIXED_LEN_BYTE_ARRAY') return undefined
+  return view.getInt32(at + size - 8) * 2 ** 32 + view.getUint32(at + size - 4)
+}
+
+function hashOf(leaf: Leaf, at: number, size: number): number {
+  const number = numberAt(leaf, at, size)
+  if (number === undefined) return crc32c(leaf.values.subarray(at, at + size))
+  scratch.setFloat64(0, number)
+  return Number.isNaN(number) ? -1 : mix(mix(0, scratch.getInt32(0)), scratch.getInt32(4))
 }
 
 /** Yields the leaves of each row group. With `count`, only so many are filled. */

@@ -31,20 +31,13 @@ import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../f
 import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
 import { Inexact, evolve, type Feed } from './evolve.ts'
-import {
-  hasAliases,
-  idOf,
-  withUsed,
-  withWithdrawn,
-  withoutAliases,
-  type Lineage,
-} from './history.ts'
+import { idOf, withUsed, withWithdrawn, withoutAliases, type Lineage } from './history.ts'
 import { PlainJson } from './plain.ts'
 import { withDoubt, withTypeDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
 import { withRenamesUpTo, type History } from './unread.ts'
-import { VERSIONS } from './versions.ts'
+import { VERSIONS, hasAliases } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
@@ -167,7 +160,8 @@ class Rows {
   }
 
   #fit(shape: Shape, id: number, inexactId?: number): Feed {
-    const row = membersOf(shape, [...this.#history.ranks.values()].includes(id))
+    const ranks = [...this.#history.ranks.values()]
+    const row = membersOf(shape, ranks.includes(id) ? ranks : [])
     const renamed = withRenamesUpTo(this.#history, this.columns, row, id)
     const { columns, feed } = evolve(renamed, row, id, inexactId)
     if (columns.schema !== this.columns.schema) {

@@ -296,7 +296,7 @@ class Evolution {
 }
 
 /** A top-level record and the same record as a branch of a top-level union share their columns. */
-function topMembers({ fields }: Columns, { members, whole, isVersion }: Row): readonly Member[] {
+function topMembers({ fields }: Columns, { members, whole, versions }: Row): readonly Member[] {
   const top = fields[0] ?? []
   const isSpread = (source: Source): boolean => {
     const [first] = topFieldsOf(source)
@@ -322,13 +322,19 @@ function topMembers({ fields }: Columns, { members, whole, isVersion }: Row): re
   const union = value?.columns.find(({ meaning }) => meaning === 'union')
   const branches = (union && fields[union.id]) ?? []
   const branch = asBranch(whole.source)
-  const found = match(branches, [isVersion ? branch : { ...branch, aliases: [] }], 0)
+  const found = match(branches, [versions.length > 0 ? branch : { ...branch, aliases: [] }], 0)
   if (found.size > 0) return [whole]
   // Avro reads a subject's earlier version with a record that has moved to another namespace.
-  const isMoved = ({ owners }: Identity): boolean =>
-    isVersion && owners.includes(members[0]?.owners[0] ?? '')
+  const isMoved = ({ owners, lastId }: Identity): boolean =>
+    versions.includes(lastId) && owners.includes(members[0]?.owners[0] ?? '')
   const former = new Set(top.filter(isMoved).map(({ records }) => records?.[0] ?? ''))
-  if (former.size !== 1) return members
+  const lastId = Math.max(...top.filter(isMoved).map((field) => field.lastId))
+  const last = top.filter((field) => isMoved(field) && field.lastId === lastId)
+  const shared = last.filter(({ name }) =>
+    members.some((one) => one.name === name || one.aliases.includes(name)),
+  )
+  // A move may add fields or drop some, but a record that does both may be another one.
+  if (former.size !== 1 || shared.length < Math.min(last.length, members.length)) return members
   return members.map((member) => ({ ...member, records: member.records?.concat(...former) }))
 }
 

@@ -1,18 +1,10 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
 import { DOUBTS, type Doubt } from '../../../schemas/core/codec/doubts.ts'
-import {
-  FIRST_COLUMNS,
-  HAS_TEXT,
-  NEWEST,
-  RECORD_COLUMNS,
-  RULES,
-  holdsText,
-  idsOf,
-} from '../format/columns.ts'
+import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText, idsOf } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
-import { AUDITED_RULES, staleReasons, usedIn } from './history.ts'
+import { AUDITED_RULES, isSuspect, staleReasons, usedIn } from './history.ts'
 import { isText } from './identity.ts'
 import { shortened } from './source.ts'
 
@@ -178,13 +170,23 @@ export const doubtfulFields = (columns: Columns, names: Names = null): string[] 
   )
 
 /** Says which of the names that a query mentions fit several fields. Each entry is a clause. */
-export function ambiguousNames(columns: Columns, names: Names): string[] {
+export function ambiguousNames(columns: Columns, names: Names, usesAll = false): string[] {
   const all = fieldsOf(columns, null).filter(({ field }) => !isText(field))
-  const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())]
+  const hadName = (a: Seen, b: Seen): boolean =>
+    a.field.former.some(([name]) => a.path.slice(0, -a.field.name.length) + name === b.path)
+  const renamed = all.filter(({ field }) => field.former.length > 0)
+  // Two fields that have swapped their names may also be those of unrelated schemas.
+  const swapped = (one: Seen): Seen[] =>
+    renamed.filter((other) => hadName(one, other) && hadName(other, one))
+  const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())].map(
+    ([path, same]) => [path, [...same, ...same.flatMap(swapped)]] as const,
+  )
   return bounded(
     twins.flatMap(([path, same]) => {
       const name = same[0]?.field.name.toLowerCase()
-      const isUsed = names?.some((one) => one.toLowerCase() === name) ?? true
+      const isSwapped = same.some((one) => one.path.toLowerCase() !== path)
+      const isUsed =
+        (usesAll && isSwapped) || (names?.some((one) => one.toLowerCase() === name) ?? true)
       const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
       if (same.length === 1 || !isUsed || !hasPlain) return []
       return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
@@ -276,36 +278,60 @@ export function columnsForRebuild(table: Columns): Columns {
     fields[parentId] = known.flatMap(({ isAdopted, isMixed: _, ...field }) => {
       // The first rules may have put several fields into one column.
       const isShared = field.owners.length > 1 || field.former.length > 0 || renamed.has(field.name)
-      if (field.isStranded || (isAdopted && isShared)) return []
+      const isDecimal = field.columns.some(({ id }) =>
+        /^decimal/.test(itemOf(formOf(typeOf(id), undefined))),
+      )
+      if (field.isStranded || (isAdopted && isShared) || isSuspect(table, isShared, isDecimal))
+        return []
       const own = field.columns.filter(({ isOld }) => isOld !== true)
       const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
       return kept.length === 0 ? [] : { ...field, columns: kept }
     })
     return named(fields[parentId], types, parentId === 0)
   }
-  const isStale = staleReasons(table).length > 0
-  const columns = [...RECORD_COLUMNS, ...(isStale ? [] : keptColumns(0, table.schema.fields))]
+  const columns = [...RECORD_COLUMNS, ...keptColumns(0, table.schema.fields)]
   const schema = { ...table.schema, 'schema-id': table.schema['schema-id'] + 1, fields: columns }
   const aliases = { ...usedIn(table), ...(holdsText(table) && { [HAS_TEXT]: 1 }) }
   return { ...table, schema, lastId, aliases, fields, rules: RULES }
 }
 
-/** Returns the primitive columns whose values a rebuild must keep, with their fields' paths. */
-export function lastingColumns(table: Columns, rebuilt: Columns): Map<number, string> {
-  const kept = new Set(table.rules < AUDITED_RULES ? [] : idsOf(rebuilt.schema))
-  const lasting = new Map<number, string>()
-  const visit = (parentId: number, columns: readonly Column[], at: string): void => {
+/** The ids of primitive columns that must have the same values before and after a rebuild. */
+export interface Lasting {
+  readonly path: string
+  readonly before: readonly number[]
+  readonly after: readonly number[]
+}
+
+const NUMBERS: readonly ColumnType[] = ['int', 'long', 'float', 'double']
+
+/** Returns all but the columns that a rebuild is meant to correct, or to convert. */
+export function lastingColumns(table: Columns, rebuilt: Columns): Lasting[] {
+  const kept = new Set(idsOf(rebuilt.schema))
+  const visit = (parentId: number, columns: readonly Column[], at: string): Lasting[] => {
     const fields = table.fields[parentId] ?? []
-    if (fields.some((field) => field.isMixed ?? field.isStranded)) return
-    const split = fields.flatMap((field) => (field.columns.length > 1 ? field.columns : []))
-    for (const { id, name, type } of columns) {
-      if (id <= FIRST_COLUMNS.lastId || split.some((one) => one.id === id)) continue
-      const [inner, path] = [structOf(type, id), at + printable(name)]
-      const own = [id, ...idsOf(type)].filter((one) => kept.has(one))
-      if (inner !== null) visit(...inner, `${path}.`)
-      else for (const one of own) lasting.set(one, path)
-    }
+    const typeOf = (id: number): ColumnType =>
+      columns.find((one) => one.id === id)?.type ?? 'binary'
+    const isUnsure = fields.some((field) => field.isMixed ?? field.isStranded)
+    const named = new Set(fields.flatMap(({ former }) => former.map(([name]) => name)))
+    return fields.flatMap((field): Lasting[] => {
+      const { name, former, spillOf, columns: own } = field
+      const [path, before] = [at + printable(name), own.map(({ id }) => id)]
+      if (isUnsure && (former.length > 0 || named.has(name))) return []
+      if (spillOf || fields.some((other) => other.spillOf === name)) return []
+      const [id = 0] = before
+      if (own.length > 1) {
+        const twin = rebuilt.fields[parentId]?.find(
+          (one) => one.name === name && one.firstId === field.firstId,
+        )
+        const isPlain = own.every((one) => !one.meaning && NUMBERS.includes(typeOf(one.id)))
+        return twin && isPlain ? [{ path, before, after: twin.columns.map((one) => one.id) }] : []
+      }
+      const inner = structOf(typeOf(id), id)
+      if (inner !== null) return visit(...inner, `${path}.`)
+      return [id, ...idsOf(typeOf(id))]
+        .filter((one) => kept.has(one))
+        .map((one) => ({ path, before: [one], after: [one] }))
+    })
   }
-  visit(0, table.schema.fields, '')
-  return lasting
+  return table.rules < AUDITED_RULES ? [] : visit(0, table.schema.fields, '')
 }

@@ -51,8 +51,8 @@ export interface Row {
   readonly members: readonly Member[]
   /** The value as one field, `value`. */
   readonly whole: Member
-  /** Whether its schema is a version of the topic's subject. */
-  readonly isVersion: boolean
+  /** The ranks of all versions of the topic's subject, if its schema is one of them. */
+  readonly versions: readonly number[]
 }
 
 const ITEMS: Readonly<Partial<Record<Shape['kind'], Item>>> = {
@@ -192,12 +192,12 @@ function fittingSource(shape: Shape, depthMax: number): Source {
 }
 
 /** Returns the top-level fields of a shape. */
-export function membersOf(shape: Shape, isVersion = false): Row {
+export function membersOf(shape: Shape, versions: readonly number[] = []): Row {
   const source = fittingSource(shape, DEPTH_MAX)
   const owners = shape === TEXT ? [TEXT_OWNER] : []
   const whole: Member = { name: 'value', aliases: [], owners, pick: (value) => value, source }
-  if (source.form === 'null') return { members: [], whole, isVersion }
-  return { members: source.form === 'struct' ? topFieldsOf(source) : [whole], whole, isVersion }
+  if (source.form === 'null') return { members: [], whole, versions }
+  return { members: source.form === 'struct' ? topFieldsOf(source) : [whole], whole, versions }
 }
 
 /** Returns the fields of a record that a row, or a branch of its union, consists of. */

@@ -27,7 +27,7 @@ function learn(history: History, first: Columns, versions: Version[], lesson: Le
       const codecs = history.compile(version)
       const places = codecs.hasIndexes ? [...holders].map((name) => codecs.indexesOf(name)) : [[0]]
       for (const indexes of places.filter((each) => each !== null)) {
-        const row = membersOf(codecs.codec(indexes).shape, true)
+        const row = membersOf(codecs.codec(indexes).shape, [...history.ranks.values()])
         const owners = row.members[0]?.owners ?? []
         if (!(owners[0] ? owners.map(holderOf) : ['']).some((name) => holders.has(name))) continue
         columns = informed(columns, row, rankOf(history, version), lesson)
@@ -58,23 +58,21 @@ export function withRenamesUpTo(
   return informed(learn(history, columns, between, 'names'), row, rank, 'names')
 }
 
-/** Adds the fields of all versions, but of none that would rename a column without `mayRename`. */
-export function withAllVersions(
-  history: History,
-  first: Columns,
-  mayRename: (version: Version) => boolean,
-): Columns {
-  const namesOf = ({ fields }: Columns): string[] =>
-    Object.values(fields).flatMap((all) =>
+/** Adds the fields of versions. It skips those that would rename a column of `first`. */
+export function withAllVersions(history: History, first: Columns): [Columns, skipped: Version[]] {
+  const namesOf = ({ fields, schema }: Columns): string[] => [
+    ...schema.fields.map(({ id, name }) => `${id} ${name}`),
+    ...Object.values(fields).flatMap((all) =>
       all.map(({ columns, name, isStranded }) => `${columns[0]?.id} ${name} ${isStranded}`),
-    )
-  const keepsNames = (before: Columns, after: Columns): boolean =>
-    new Set([...namesOf(before), ...namesOf(after)]).size === namesOf(after).length &&
-    before.schema.fields.every(({ name }, at) => after.schema.fields[at]?.name === name)
-  return history.versions
-    .toSorted((a, b) => a.version - b.version)
-    .reduce((columns, version) => {
-      const next = learn(history, columns, [version], 'fields')
-      return mayRename(version) || keepsNames(columns, next) ? next : columns
-    }, first)
+    ),
+  ]
+  const [names, skipped] = [namesOf(first), [] as Version[]]
+  let columns = first
+  for (const version of history.versions.toSorted((a, b) => a.version - b.version)) {
+    const next = learn(history, columns, [version], 'fields')
+    const kept = new Set(namesOf(next))
+    if (names.every((name) => kept.has(name))) columns = next
+    else skipped.push(version)
+  }
+  return [columns, skipped]
 }

@@ -1,5 +1,6 @@
 // The versions of a topic's subject. They give the order of its schemas, and the candidates for
 // JSON that names none.
+import { topicOf } from '../../../schemas/ports/contexts.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 
 /** Among the schemas that a conversion wants, this stands for the versions of the subject. */
@@ -15,6 +16,7 @@ export interface Version extends SchemaSource {
   readonly version: number
   readonly id?: number
   readonly isDeleted?: boolean
+  readonly isWithdrawn?: boolean | undefined
 }
 
 /** The characters of a schema and its references. */
@@ -45,31 +47,43 @@ export async function lastVersions(
   return versions
 }
 
-/** The versions of a topic's subject, and of its namesakes in the contexts that records use. */
+/** Whether a version can rename a field that has no number. */
+export const hasAliases = ({ type, text, references }: SchemaSource): boolean =>
+  type === 'AVRO' && [{ text }, ...references].some((each) => each.text.includes('"aliases"'))
+
+/** The versions of a topic's subject, and of the other subjects that its records use. */
 export class Subjects {
   /** The result of `lastVersions` in the topic's own context. */
   readonly own: readonly Version[]
+  readonly #topic: string
   readonly #others = new Map<string, readonly Version[]>()
 
-  constructor(own: readonly Version[]) {
+  constructor(topic: string, own: readonly Version[]) {
+    this.#topic = topic
     this.own = own
   }
 
-  /** The topic's own comes last. */
+  /** Those that are named after the topic. Its own comes last. */
+  get named(): (readonly Version[])[] {
+    const others = [...this.#others].filter(([subject]) => topicOf(subject) === this.#topic)
+    return [...others.map(([, versions]) => versions), this.own]
+  }
+
   get all(): (readonly Version[])[] {
     return [...this.#others.values(), this.own]
   }
 
-  /** Adds the subjects of schemas that were found by id. `load` gets the prefix of a context. */
+  /** Adds the subjects of schemas that were found by id, if their versions can matter. */
   async add(
     sources: Iterable<(SchemaSource & { readonly id?: number }) | null>,
-    load: (context: string) => Promise<readonly Version[]>,
+    load: (subject: string) => Promise<readonly Version[]>,
   ): Promise<void> {
     for (const source of sources) {
-      const context = source?.context ?? ''
-      if (context === '' || this.#others.has(context)) continue
-      if (!this.own.some(({ id }) => id === source?.id))
-        this.#others.set(context, await load(context))
+      const { owner, id } = source ?? {}
+      if (!source || !owner || this.#others.has(owner) || this.own.some((one) => one.id === id))
+        continue
+      if (topicOf(owner) === this.#topic || source.type === 'PROTOBUF' || hasAliases(source))
+        this.#others.set(owner, await load(owner))
     }
   }
 }

@@ -17,6 +17,7 @@ import {
   type Scaled,
 } from '../codec/decimals.ts'
 import { UUID, notOneOf } from '../codec/json-in.ts'
+import { noteDoubt } from '../codec/doubts.ts'
 import { meaning, type Meaning } from '../codec/meaning.ts'
 import { optional, type Field, type Shape, type TimeUnit, type Value } from '../shape.ts'
 import { bareOrSized } from './bare.ts'
@@ -218,8 +219,9 @@ const mapWire = (item: Wire): Wire => ({
     for (let count = blockCount(cursor); count > 0; count = blockCount(cursor)) {
       while (count-- > 0) {
         const key = PRIMITIVES.string.read(cursor)
+        const { size } = map
         try {
-          map.set(key, item.read(cursor))
+          if (map.set(key, item.read(cursor)).size === size) noteDoubt('repeated')
         } catch (error) {
           throw within(error, key)
         }

@@ -12,7 +12,7 @@ export const DOUBTS: Readonly<Record<'context' | 'index' | 'unknown' | 'repeated
     'the index of a nested Protobuf message is read as Java writes it, but other clients may ' +
     'have counted a map before it; declare the messages of records at the top level',
   unknown: 'a Protobuf record has a field that its own schema lacks, and that value is left out',
-  repeated: 'a JSON object with a schema repeats a member, and only the last counts',
+  repeated: 'a JSON object or an Avro map repeats a member, and only the last counts',
 }
 
 /** See DOUBTS. */

@@ -53,7 +53,8 @@ export function writeVersion(
 ): void {
   const { subject, version, stored } = at
   const value = { subject, version, id: stored.id, guid: stored.guid, ...stored.content, deleted }
-  editor.write({ keytype: 'SCHEMA', subject, version }, value)
+  const withdrawn = deleted ? editor.state.versions(subject).at(-1)?.version === version : undefined
+  editor.write({ keytype: 'SCHEMA', subject, version }, { ...value, withdrawn })
 }
 
 /** Records that an id is never to be issued again. */

@@ -58,12 +58,19 @@ async function schemaJson(...call: Parameters<typeof textOf>): Promise<object> {
 /** Returns a version as the API shows it. */
 export async function versionJson(
   state: State,
-  { subject, version, stored, isDeleted }: Version,
+  { subject, version, stored, isDeleted, isWithdrawn }: Version,
   request: RegistryRequest,
   analyst: Analyst,
 ): Promise<object> {
   const schema = await schemaJson(state, stored, request, analyst)
-  return { subject, version, id: stored.id, ...schema, ...(isDeleted && { deleted: true }) }
+  return {
+    subject,
+    version,
+    id: stored.id,
+    ...schema,
+    ...(isDeleted && { deleted: true }),
+    ...('topic' in request.query && { isWithdrawn }),
+  }
 }
 
 /** Returns the context that the parameter `subject` names, or null. */
@@ -91,10 +98,16 @@ function storedAt(state: State, request: RegistryRequest): Stored[] {
 const forTopic =
   (read: Read): Read =>
   async (state, request, analyst) => {
-    const { refusal, isContested } = 'topic' in request.query ? resolvedAt(state, request) : {}
+    const { refusal, isContested, isUnclaimed, owner } =
+      'topic' in request.query ? resolvedAt(state, request) : {}
     if (refusal !== undefined) return { ...NO_SOURCE, schema: '', refusal }
     const found = (await read(state, request, analyst)) as object
-    return { ...found, ...(isContested && { isContested }) }
+    return {
+      ...found,
+      owner,
+      ...(isContested && { isContested }),
+      ...(isUnclaimed && { isUnclaimed }),
+    }
   }
 
 /** Returns a schema with its subject, by whose context clients resolve its references. */
@@ -178,7 +191,7 @@ function versionAt(state: State, request: RegistryRequest): Version {
 
 /** Returns what the Schemas port needs. */
 function resolved(state: State, { context, id, guid, content }: Stored): object {
-  return { id, guid, context, ...state.sourceOf(content, context) }
+  return { id, guid, ...state.sourceOf(content, context) }
 }
 
 const ownersOf: Read = (state, request) =>
@@ -257,7 +270,7 @@ export const READS: Readonly<Record<string, Read>> = {
   'SOURCE {id}/owners': ownersOf,
   'SOURCE {guid}/owners': ownersOf,
   'SOURCE {subject}': (state, request) => {
-    const { subject, version, stored, isDeleted } = versionAt(state, request)
-    return { subject, version, isDeleted, ...resolved(state, stored) }
+    const { stored, ...at } = versionAt(state, request)
+    return { ...at, ...resolved(state, stored) }
   },
 }

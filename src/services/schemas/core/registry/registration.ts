@@ -11,7 +11,7 @@ import { refuse } from './errors.ts'
 import { versionJson } from './reads.ts'
 import { VERSION_PROPERTY, contentOf, isPositive, type Content } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, subjectOf, versionOf, versionsOf } from './request.ts'
-import { idFor } from './resolve.ts'
+import { TOPIC_STATE, idFor } from './resolve.ts'
 import type { State, Stored, Version } from './state.ts'
 
 /** Maximum size of a schema's JSON. Its record must fit in a batch. */
@@ -299,7 +299,11 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
     refuse('INCOMPATIBLE', `${head} "${subject}" at level ${level}: ${reasons.join('; ')}.`)
   }
   const equal = state.byDigest(given.context, state.digestOf(content))
-  return add(editor, { subject, version, id: idFor(state, subject, equal) }, content)
+  return add(
+    editor,
+    { subject, version, id: idFor(state, subject, equal, request.query[TOPIC_STATE]?.[0]) },
+    content,
+  )
 }
 
 const lookUp: Change = async (editor, request) => {

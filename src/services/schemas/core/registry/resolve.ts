@@ -3,9 +3,9 @@
 //
 // Each context has its own ids. Unless the topic names a context, an id belongs to the one whose
 // subject `TOPIC-value` or `TOPIC-key` has had it, and otherwise to the default one. That claim is
-// a record of the registry, and outlives the schema. A registration never makes a second claim to
-// an id, so only an import or an earlier release can leave a tie.
-import { contextName, contextOf, subjectsOf, topicOf } from '../../ports/contexts.ts'
+// a record of the registry, and outlives the schema. A registration changes the meaning of no
+// record, so only an import or an earlier release can leave a tie.
+import { contextName, contextOf, qualified, subjectsOf, topicOf } from '../../ports/contexts.ts'
 import type { State, Stored } from './state.ts'
 
 /** The reader of an id. */
@@ -21,8 +21,12 @@ export interface IdReader {
 /** Without `stored` and `refusal`, the id is unknown or its schema is gone. */
 export interface Resolved {
   readonly stored?: Stored | undefined
+  /** A subject that has it, if possible one of the reader's. */
+  readonly owner?: string | undefined
   /** Set if a writer could have meant the same id of another context. */
   readonly isContested?: boolean
+  /** Set if no subject of the reader has had the id. */
+  readonly isUnclaimed?: boolean
   /** A clause that says why the id has no one schema. */
   readonly refusal?: string
 }
@@ -40,7 +44,12 @@ function agrees(state: State, id: number, a: string, b: string): boolean {
 
 /** Returns the schema of an id. */
 export function resolveId(state: State, reader: IdReader, id: number): Resolved {
-  if (reader.context !== null) return { stored: state.byId(reader.context, id) }
+  const owned = (stored: Stored | undefined): Resolved => {
+    const owners = Array.from(stored?.versions ?? [], ({ subject }) => subject)
+    const own = reader.subjects.map((subject) => qualified(stored?.context ?? '', subject))
+    return { stored, owner: own.find((subject) => owners.includes(subject)) ?? owners[0] }
+  }
+  if (reader.context !== null) return owned(state.byId(reader.context, id))
   const claims = claimsTo(state, reader.subjects, id)
   const [own = ''] = claims
   const rivals = [...state.contexts.keys()].filter(
@@ -51,23 +60,39 @@ export function resolveId(state: State, reader: IdReader, id: number): Resolved 
     const names = claims.map(contextName).join(' and ')
     return { refusal: `the id ${id} differs between the contexts ${names}` }
   }
-  // Any topic can use a subject that is named after its record.
-  const isShared = (other: string): boolean =>
-    [...(state.byId(other, id)?.versions ?? [])].some(({ subject }) => topicOf(subject) === null)
-  const isDoubted = claims.length === 0 ? rivals.length > 0 : own !== '' && rivals.some(isShared)
+  const isDoubted = claims.length === 0 ? rivals.length > 0 : rivals.includes('')
   const places = isTied || claims.length === 0 ? [own] : claims
   const [stored] = places.flatMap((context) => state.byId(context, id) ?? [])
-  return { stored, isContested: isTied || isDoubted }
+  return { ...owned(stored), isContested: isTied || isDoubted, isUnclaimed: claims.length === 0 }
 }
 
-/** Returns the id of a subject's new version. `equal` has its schema under another subject. */
-export function idFor(state: State, subject: string, equal: readonly Stored[]): number {
+/** The parameter in which a broker tells the state of the topic that a subject is named after. */
+export const TOPIC_STATE = 'topicState'
+
+/** A topic names its context, or exists without that and may have records, or else is absent. */
+export type TopicState = 'named' | 'open' | 'absent'
+
+/**
+ * Returns the id of a subject's new version. `equal` has its schema under another subject. Contexts
+ * count on their own, but skip each id that would change what a topic's records mean.
+ */
+export function idFor(
+  state: State,
+  subject: string,
+  equal: readonly Stored[],
+  topicState?: string,
+): number {
   const [context, topic] = [contextOf(subject), topicOf(subject)]
-  const isFree = (id: number): boolean =>
-    claimsTo(state, topic === null ? [] : subjectsOf(topic), id).every(
-      (other) => other === context || agrees(state, id, context, other),
+  const fits = (id: number, more: Iterable<string>): boolean =>
+    topic === null ||
+    topicState === 'named' ||
+    [...claimsTo(state, subjectsOf(topic), id), ...(topicState === 'open' ? more : [])].every(
+      (other) =>
+        !state.digestAt(other, id) || other === context || agrees(state, id, context, other),
     )
-  let id = equal.find((stored) => isFree(stored.id))?.id ?? state.lastId(context) + 1
-  while (!isFree(id)) id++
+  const known = equal.find(({ id }) => fits(id, ['']))
+  if (known !== undefined) return known.id
+  let id = state.lastId(context) + 1
+  while (!fits(id, state.contexts.keys())) id++
   return id
 }

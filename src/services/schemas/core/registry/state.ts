@@ -40,6 +40,8 @@ export interface Version {
   readonly version: number
   readonly stored: Stored
   isDeleted: boolean
+  /** Whether it was the latest when it was deleted. Earlier releases have not recorded that. */
+  isWithdrawn?: boolean | undefined
 }
 
 /** The ids of one context. */
@@ -252,18 +254,22 @@ export class State {
 
   #version({ subject, version }: Key, value: Decoded['value']): void {
     if (version === undefined) return
-    const { id, guid, md5, deleted } = value ?? {}
+    const { id, guid, md5, deleted, withdrawn } = value ?? {}
+    const status = {
+      isDeleted: deleted === true,
+      isWithdrawn: typeof withdrawn === 'boolean' ? withdrawn : undefined,
+    }
     const content = value && contentOf(value)
     const context = contextOf(subject)
     const ids = this.#idsOf(context)
     if (isPositive(id)) ids.last = Math.max(ids.last, id)
     const before = this.subjects.get(subject)?.get(version)
-    if (before !== undefined && before.stored.id === id) before.isDeleted = deleted === true
+    if (before !== undefined && before.stored.id === id) Object.assign(before, status)
     else if (before !== undefined) this.#remove(before)
     if (before?.stored.id === id || !isPositive(id) || !content || typeof content === 'string')
       return
     const stored = ids.schemas.get(id) ?? this.#store({ context, id, content }, guid, md5)
-    const added = { subject, version, stored, isDeleted: deleted === true }
+    const added = { subject, version, stored, ...status }
     stored.versions.add(added)
     this.subjects.set(
       subject,
