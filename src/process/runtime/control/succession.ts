@@ -108,7 +108,7 @@ export function warningsAtStart(
       )
         continue
       warnings.push(
-        `Step ${label} has missed rows of ${one.label}, and gets only those that change from now on.`,
+        `Step ${label} has missed rows of ${one.label}, and gets only its later changes.`,
       )
     }
   }

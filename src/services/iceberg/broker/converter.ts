@@ -11,15 +11,9 @@ import { qualified, topicPrefix } from '../../schemas/ports/contexts.ts'
 import type { SchemaSource } from '../../schemas/ports/schemas.ts'
 import { FIRST_COLUMNS, holdsText, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
+import { audited, idsToAudit } from '../core/rows/audit.ts'
 import type { Converted } from '../core/rows/convert.ts'
-import {
-  audited,
-  historyFor,
-  idsToAudit,
-  purgedIds,
-  usedIds,
-  withWithdrawn,
-} from '../core/rows/history.ts'
+import { historyFor, purgedIds, usedIds, withWithdrawn } from '../core/rows/history.ts'
 import { Subjects, VERSIONS, lastVersions, lengthOf, type Version } from '../core/rows/versions.ts'
 import { Arrivals } from './arrival.ts'
 import type { IcebergDeps } from './context.ts'

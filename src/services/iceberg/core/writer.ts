@@ -130,12 +130,12 @@ export class TableWriter {
     return writer
   }
 
-  /** Copies the tables of another store into one that has none. Throws `corrupt` for damaged ones. */
+  /** Copies the tables of another store into one that has none. Damage throws `corrupt`. */
   static copy(from: ObjectStore, deps: WriterDeps, rebuilt: number): Promise<void> {
     return new TableWriter(deps).#begin(from, rebuilt, false)
   }
 
-  /** Publishes new tables with the rows that `from` has. With `rebuilds`, damaged ones give none. */
+  /** Publishes new tables with the rows of `from`. With `rebuilds`, damaged ones give none. */
   async #begin(from: ObjectStore, rebuilt: number, rebuilds: boolean): Promise<void> {
     const { topicId, crypto } = this.#deps
     async function* copies(files: TableContents['files']) {

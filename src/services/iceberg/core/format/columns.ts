@@ -111,6 +111,8 @@ export interface Columns {
  * when a record gets another value, so that older tables get the advice to rebuild.
  */
 export const RULES = 4
+/** The rules of commit 72061b47. rows/audit.ts raises them without a rebuild. */
+export const AUDITED_RULES = 3
 /** The alias which shows that a table has taken values without a schema. */
 export const HAS_TEXT = 'text'
 /** The alias that holds the highest registry id which the first rules have seen. */

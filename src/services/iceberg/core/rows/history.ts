@@ -4,7 +4,7 @@
 // with an old name back in force. A table remembers the versions whose aliases it has applied. If
 // one of them is withdrawn later, the table is stale, and its rebuild drops those columns.
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
-import { RULES, type Columns, type Identity } from '../format/columns.ts'
+import type { Columns } from '../format/columns.ts'
 import { holderOf, isNumbered } from './identity.ts'
 import { simpleName } from './source.ts'
 import { hasAliases, ranksOf, type Subjects, type Version } from './versions.ts'
@@ -13,20 +13,18 @@ import { hasAliases, ranksOf, type Subjects, type Version } from './versions.ts'
 const [USED, STALE] = ['used/', 'stale/']
 /** The values of USED: a record has the version, it is also applied, or it may have been. */
 const [KNOWN, APPLIED, PERHAPS] = [0, 1, 2]
-/** The rules of commit 72061b47. Their tables are audited once. */
-export const AUDITED_RULES = 3
-const AUDITED_IDS_MAX = 100
 const LOWEST_RANK = 0.5
 const OLDER = 'an older release'
 
-const REASONS = {
+const REASONS: Record<Reason, string> = {
   withdrawn: 'a version that has renamed a column was withdrawn',
   names: `${OLDER} may have renamed a column after a version that no record has`,
   namesakes: `${OLDER} may have joined records of different namespaces`,
   scale: `${OLDER} may have read a malformed scale as 0`,
   context: `${OLDER} may have read an id in the wrong context`,
 }
-type Reason = keyof typeof REASONS
+/** Why a table is stale. */
+export type Reason = 'withdrawn' | 'names' | 'namesakes' | 'scale' | 'context'
 
 /** What a conversion knows of the subject's versions. */
 export interface Lineage {
@@ -38,7 +36,8 @@ export interface Lineage {
   readonly withdrawn: ReadonlySet<number>
 }
 
-const textsOf = ({ text, references }: SchemaSource): string[] => [
+/** Returns the texts of a schema and its references. */
+export const textsOf = ({ text, references }: SchemaSource): string[] => [
   text,
   ...references.map((each) => each.text),
 ]
@@ -74,8 +73,8 @@ function namesIn(source: SchemaSource): Record<'names' | 'aliases', Set<string>>
   return { names, aliases }
 }
 
-/** Another registry may have stored any text. */
-function parsed(text: string, visit?: (key: string, json: Declared | null) => unknown): unknown {
+/** Parses a schema. Another registry may have stored any text, which gives an empty list. */
+export function parsed(text: string, visit?: Parameters<typeof JSON.parse>[1]): unknown {
   try {
     return JSON.parse(text, visit)
   } catch {
@@ -146,15 +145,28 @@ export function historyFor(
 }
 
 const marked = (columns: Columns, keys: readonly string[]): Columns =>
-  keys.every((key) => columns.aliases[key] === 1)
+  keys.every((key) => columns.aliases[key] === APPLIED)
     ? columns
     : {
         ...columns,
-        aliases: { ...columns.aliases, ...Object.fromEntries(keys.map((key) => [key, 1])) },
+        aliases: { ...columns.aliases, ...Object.fromEntries(keys.map((key) => [key, APPLIED])) },
       }
 
 /** Remembers that a row has a version with aliases. */
 export const withUsed = (columns: Columns, id: number): Columns => marked(columns, [USED + id])
+
+/** Remembers versions that an earlier release may have applied. */
+export const withPerhaps = (columns: Columns, ids: readonly number[]): Columns => ({
+  ...columns,
+  aliases: { ...Object.fromEntries(ids.map((id) => [USED + id, PERHAPS])), ...columns.aliases },
+})
+
+/** Marks a table as stale. */
+export const withStale = (columns: Columns, reasons: readonly Reason[]): Columns =>
+  marked(
+    columns,
+    reasons.map((reason) => STALE + reason),
+  )
 
 /** Returns the aliases that a rebuild inherits. Those of a stale table have yet to be applied. */
 export function usedIn(columns: Columns): Columns['aliases'] {
@@ -190,7 +202,7 @@ export const withWithdrawn = (columns: Columns, withdrawn: Iterable<number>): Co
   [...withdrawn].some(
     (id) => (columns.aliases[USED + id] ?? KNOWN) >= APPLIED || renamersOfNumbers(columns).has(id),
   )
-    ? marked(columns, [`${STALE}withdrawn`])
+    ? withStale(columns, ['withdrawn'])
     : columns
 
 /** Says why the table's columns may not mean what their names say. Each reason is a clause. */
@@ -201,72 +213,4 @@ export const staleReasons = ({ aliases }: Columns): string[] =>
 export function isSuspect({ aliases }: Columns, isRenamed: boolean, isDecimal: boolean): boolean {
   const has = (...reasons: Reason[]): boolean => reasons.some((reason) => STALE + reason in aliases)
   return has('namesakes') || (isRenamed && has('withdrawn', 'names')) || (isDecimal && has('scale'))
-}
-
-/** Returns ids of the schemas that a table of commit 72061b47 has seen, or null for another. */
-export function idsToAudit({ rules, fields }: Columns): number[] | null {
-  if (rules !== AUDITED_RULES) return null
-  const ranks = (fields[0] ?? []).flatMap(({ firstId, lastId }) => [firstId, lastId])
-  return [...new Set(ranks.map(Math.floor))].filter(Boolean).slice(0, AUDITED_IDS_MAX)
-}
-
-/** Returns the names of the records that an Avro schema may give a row. */
-function topNames({ type, text }: SchemaSource): string[] {
-  if (type !== 'AVRO') return []
-  const types = [parsed(text) as string | { name?: string; namespace?: string }].flat()
-  return types.map((each) => {
-    const { name = '', namespace } = typeof each === 'string' ? { name: each } : each
-    return namespace && !name.includes('.') ? `${namespace}.${name}` : name
-  })
-}
-
-/** Returns the columns under the present rules. `sources` are the schemas of `idsToAudit`. */
-export function audited(
-  columns: Columns,
-  { versions, withdrawn }: Pick<Lineage, 'withdrawn'> & { readonly versions: readonly Version[] },
-  sources: readonly SchemaSource[],
-): Columns {
-  const structs = Object.values(columns.fields)
-  const all = structs.flat().length === 0 ? [] : [...versions, ...sources]
-  const isOwn = (source: SchemaSource): boolean => versions.some(({ id }) => id === idOf(source))
-  const hasNamesakes = (some: readonly SchemaSource[]): boolean => {
-    const names = new Set(some.flatMap(topNames))
-    return new Set([...names].map(simpleName)).size < names.size
-  }
-  const lastId = Math.max(0, ...structs.flat().map((field) => field.lastId))
-  const findings: Record<Reason, boolean> = {
-    withdrawn: withdrawn.size > 0 && structs.flat().some(({ former }) => former.length > 0),
-    names: structs.some((fields) => {
-      const former = fields.flatMap((field) => (isNumbered(field.owners[0]) ? [] : field.former))
-      // The new name may rest on one version, which a later one has left behind.
-      const isLone = (field: Identity): boolean =>
-        field.lastId < lastId &&
-        !isNumbered(field.owners[0]) &&
-        field.former.some(([, end]) => end === field.lastId)
-      return fields.some((field) => isLone(field) || former.some(([name]) => name === field.name))
-    }),
-    namesakes:
-      all.some((source) => hasNamesakes([source])) || (!sources.every(isOwn) && hasNamesakes(all)),
-    scale: all.some(
-      (source) =>
-        source.type === 'AVRO' &&
-        textsOf(source).some((text) =>
-          /"scale"\s*:\s*[^\s\d-]/.test(text.replaceAll(/"connect\.parameters"[^}]*/g, '')),
-        ),
-    ),
-    context: sources.some(({ refusal, isContested }) => refusal !== undefined || isContested),
-  }
-  const reasons = Object.entries(findings).flatMap(([key, holds]) => (holds ? STALE + key : []))
-  const applied = versions.filter((one) => hasAliases(one) && (one.id ?? 0) <= lastId)
-  const used = Object.fromEntries(applied.map(({ id }) => [USED + String(id), PERHAPS]))
-  const names = [...new Set(sources.flatMap(topNames))]
-  const named = (field: Identity): Identity => {
-    const records = names.filter((name) => field.owners.includes(`avro:${simpleName(name)}`))
-    return records.length > 0 ? { ...field, records } : field
-  }
-  const fields = { ...columns.fields, 0: (columns.fields[0] ?? []).map(named) }
-  return marked(
-    { ...columns, fields, aliases: { ...used, ...columns.aliases }, rules: RULES },
-    reasons,
-  )
 }

@@ -1,10 +1,18 @@
 // Judges a table by its stored columns, and says how a rebuild from the log begins.
 import { DOUBTS, type Doubt } from '../../../schemas/core/codec/doubts.ts'
-import { HAS_TEXT, NEWEST, RECORD_COLUMNS, RULES, holdsText, idsOf } from '../format/columns.ts'
+import {
+  AUDITED_RULES,
+  HAS_TEXT,
+  NEWEST,
+  RECORD_COLUMNS,
+  RULES,
+  holdsText,
+  idsOf,
+} from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
-import { AUDITED_RULES, isSuspect, staleReasons, usedIn } from './history.ts'
+import { isSuspect, staleReasons, usedIn } from './history.ts'
 import { isText } from './identity.ts'
 import { shortened } from './source.ts'
 
