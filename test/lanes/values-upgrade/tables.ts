@@ -124,10 +124,7 @@ for (const [topic, one] of Object.entries(CASES)) {
     assert.match(await advice(), one.advice ? new RegExp(`${one.advice}.*rebuild it`) : /^$/)
     if (topic === 'context')
       await cli('topic', 'alter', topic, '--config', 'confluent.schema.validation.context.name=.')
-    // With that context, the first record loses its value of `run`.
-    const flags = topic === 'context' ? ['--accept-loss'] : []
-    if (flags.length > 0) await assert.rejects(cli('topic', 'rebuild-iceberg', topic), /column run/)
-    if (one.advice) await cli('topic', 'rebuild-iceberg', topic, ...flags)
+    if (one.advice) await cli('topic', 'rebuild-iceberg', topic)
     assert.equal(await advice(), '')
     const rows = (await rowsOf(topic, one.select)).trim().split(/\r?\n/).slice(1)
     assert.equal(

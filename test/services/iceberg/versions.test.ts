@@ -158,6 +158,30 @@ test.each([
     }),
 )
 
+test.each([false, true])(
+  'A rename is undone by deletions in any order, and stays so: %s',
+  (goesOn) =>
+    withLake(async (lake) => {
+      const net = ['net', 'int', { aliases: ['price'] }] as const
+      const versions = [
+        avro(['price', 'int']),
+        avro(net),
+        avro(net, ['more', 'int', { default: 0 }]),
+      ]
+      for (const [at, version] of versions.entries())
+        await lake.add(
+          serializer(await lake.register(version), version)({ [at ? 'net' : 'price']: 1 }),
+        )
+      for (const version of [2, 3]) await lake.deleteVersion(version)
+      if (goesOn) await lake.register(avro(['price', 'long']))
+      await lake.cluster.sleep(5000)
+      await (
+        await lake.rebuild()
+      )()
+      expect(await namesOf(lake)).toEqual(['more', 'net', 'price'])
+    }),
+)
+
 test('A rename stays if its version is deleted after the old name has found a new use', () =>
   withLake(async (lake) => {
     const versions = [

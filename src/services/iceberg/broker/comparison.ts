@@ -39,12 +39,16 @@ interface Pass {
   readonly sums: Readonly<Record<Side, Digest>>
 }
 
-function passOf(old: Tables, next: Tables, starts: readonly number[]): Pass {
+function passOf(old: Tables, next: Tables, starts: readonly number[], namesContext: boolean): Pass {
   const due = ({ files }: Tables['topics'], side: Side): Pass['due'] =>
     files.filter((file) => reaches(file, starts)).map((file) => ({ file, side }))
   return {
     range: { starts, ends: nextOffsetsOf(old.topics.metadata) },
-    columns: lastingColumns(columnsOf(old.topics.metadata), columnsOf(next.topics.metadata)),
+    columns: lastingColumns(
+      columnsOf(old.topics.metadata),
+      columnsOf(next.topics.metadata),
+      namesContext,
+    ),
     letters: old.dead_letters.files.filter((file) => reaches(file, starts)),
     // The old dead letters are read first, so they are known to be whole when they are used again.
     due: [
@@ -99,12 +103,13 @@ export class Comparison {
     old: Tables,
     next: Tables,
     starts: readonly number[],
+    namesContext: boolean,
   ): Promise<string | null | undefined> {
-    const first = (this.#pass ??= passOf(old, next, starts))
+    const first = (this.#pass ??= passOf(old, next, starts, namesContext))
     const loss = await this.#compare(first, FILE_RAW_BYTES)
     if (loss !== null) return loss === 'damaged' ? null : loss
     const from = starts.map((start, at) => Math.max(start, first.range.ends[at] ?? 0))
-    const rest = await this.#compare(passOf(old, next, from), Infinity)
+    const rest = await this.#compare(passOf(old, next, from, namesContext), Infinity)
     return rest === 'damaged' ? null : rest
   }
 

@@ -37,11 +37,11 @@ export class Converter {
   /** The state and the ids of the last review. */
   #reviewed = ''
 
-  constructor(deps: IcebergDeps, topicName: string, signal: AbortSignal) {
+  constructor(deps: IcebergDeps, topicName: string) {
     this.#deps = deps
     this.#topic = topicName
     this.#subjects = new Subjects(topicName, [])
-    this.#arrivals = new Arrivals(deps, topicName, signal)
+    this.#arrivals = new Arrivals(deps, topicName)
   }
 
   /** Converts all reads, or those before the result's `stop`. */
@@ -50,13 +50,15 @@ export class Converter {
     columns: Columns,
     listsRefusals: boolean,
   ): Promise<Converted> {
-    const readMs = this.#deps.ports.clock.monotonicMs()
     const converted = await this.#convert(reads, columns, listsRefusals)
     // Plain JSON names no version for which to wait.
     const beginsText = holdsText(converted.columns) && !holdsText(columns)
     const mayBeEarly = beginsText || (this.#hasPlainJson && converted.deadLetters.length > 0)
-    if (!mayBeEarly || this.#registry !== 'own' || !(await this.#arrivals.level(readMs)))
-      return converted
+    if (!mayBeEarly || this.#registry !== 'own' || !this.#arrivals.link) return converted
+    const { keys, isLikely } = await this.#arrivals.pending([VERSIONS])
+    if (keys.size > 0 && isLikely)
+      throw new OperatingError('retry', 'The link may yet copy a schema')
+    this.#arrivals.settle(VERSIONS)
     return this.#convert(reads, columns, listsRefusals)
   }
 
@@ -165,7 +167,7 @@ export class Converter {
   async #fetch(wanted: readonly SchemaKey[]): Promise<SchemaKey | undefined> {
     const { schemas } = this.#deps
     const keys = wanted.filter((key) => key !== VERSIONS)
-    const pending = await this.#arrivals.pending(keys)
+    const { keys: pending, isLikely } = await this.#arrivals.pending(keys)
     const known = [...this.#schemas.keys()]
     await this.#refresh()
     if (this.#length > CACHE_LENGTH_MAX) this.#forget()
@@ -177,7 +179,7 @@ export class Converter {
       const find = () =>
         typeof key === 'number' ? schemas.byId(key, scope) : schemas.byGuid(key, scope)
       const source = this.#registry === 'foreign' ? null : await find()
-      if ((source === null || source.isUnclaimed) && pending.has(key)) return
+      if ((source === null || (source.isUnclaimed && isLikely)) && pending.has(key)) return
       pending.delete(key)
       this.#arrivals.settle(key)
       this.#schemas.set(key, source)

@@ -61,14 +61,16 @@ export class Placement {
   /** Brings the tables to the wanted store. With `mayLose`, it gives up a store that is gone. */
   async move(rebuildId: number, mayLose: boolean): Promise<void> {
     const { marked, wanted, moving } = this
+    const exists = (name: string | null): boolean =>
+      this.#deps.tiering?.tier.stores.some((store) => store.name === name) === true
     if (moving !== null) {
-      for (const name of JSON.parse(moving) as string[])
+      for (const name of (JSON.parse(moving) as string[]).filter(exists))
         await this.#empty(name, () => this.marked === name || this.moving !== moving)
       await this.#set(icebergMove, moving, null)
     }
     if (marked === wanted) return
     if (marked !== null && wanted === null) await this.#empty(marked, () => this.wanted !== null)
-    const isGone = mayLose && !this.#deps.tiering?.tier.stores.some(({ name }) => name === marked)
+    const isGone = mayLose && !exists(marked)
     if (marked !== null && wanted !== null && !isGone) await this.#copy(marked, wanted, rebuildId)
     if (this.wanted === wanted) await this.#set(icebergMark, marked, wanted)
   }

@@ -93,7 +93,7 @@ export class TableTask {
     this.#placement = new Placement(deps, id, signal)
     this.#records = new TopicRecords(deps, id, signal)
     this.#stagedRecords = new TopicRecords(deps, id, signal)
-    this.#converter = new Converter(deps, name, signal)
+    this.#converter = new Converter(deps, name)
     this.#upkeep = new Upkeep(deps, signal)
     this.#currentMs = this.#passMs = this.#nowMs
   }
@@ -265,7 +265,8 @@ export class TableTask {
     if (!isComplete || records.failure !== null || isBehind) return
     if (!mayLose) {
       const comparison = (this.#comparison ??= new Comparison(uuid, place, icebergJobs))
-      const step = () => comparison.step(writer.tables, tables, startsOf(records))
+      const namesContext = this.#deps.settings.topic(topic.configs).schemaContext !== undefined
+      const step = () => comparison.step(writer.tables, tables, startsOf(records), namesContext)
       const loss = await this.#deps.jobs.with(1, step, this.#stop.signal)
       this.progress = 'comparing the tables'
       if (loss === undefined) return

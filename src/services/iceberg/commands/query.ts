@@ -142,7 +142,7 @@ async function createViews(
   refusals: Map<string, KafkaError>,
 ): Promise<string[]> {
   const { gatherFiles } = await import('./sql/files.ts')
-  const { doubtsOf, gatherJoined } = await import('./sql/joined.ts')
+  const { doubtsOf, gatherJoined, unreadRenames } = await import('./sql/joined.ts')
   const { ambiguousNames } = await import('../core/rows/review.ts')
   const { countRows, createView } = await import('./sql/view.ts')
   const progress = startProgress(io, 'read')
@@ -173,7 +173,7 @@ async function createViews(
     const needs = { fields, times, usesErrors: /kafka_(error|bytes)/i.test(sql) }
     const lacks = await withProgress(io, engine, createView(engine, name, files, needs))
     lacks.push(
-      ...files.notes,
+      ...unreadRenames(files, fields),
       ...doubtsOf(files.columns, fields),
       ...ambiguousNames(files.columns, names, fields === null),
     )

@@ -46,8 +46,8 @@ export interface SubjectVersion extends RegisteredSchema {
   readonly subject: string
   readonly version: number
   readonly isDeleted?: boolean
-  /** Whether it was the latest when it was deleted, if that is recorded. */
-  readonly isWithdrawn?: boolean | undefined
+  /** The latest version at its registration, or 0. Null for an import. Old versions lack it. */
+  readonly follows?: number | null | undefined
 }
 
 /** The subject of a version, and whether the version is soft-deleted. */

@@ -28,8 +28,8 @@ const cli = (words: string[], input = '') =>
 
 async function csv(sql: string, flags = brokers()): Promise<string[]> {
   const { code, out, err } = await runCli(['query', sql, '--format', 'csv', ...flags], { services })
-  // Only these topics have odd records, or an id that a shared subject has in the default context.
-  const isOdd = /FROM ("web.clicks"|odd|visits)|JOIN "web.clicks"/.test(sql)
+  // Only these topics have odd records.
+  const isOdd = /FROM ("web.clicks"|odd)|JOIN "web.clicks"/.test(sql)
   expect([code, isOdd ? err.replaceAll(/^warning: .*\n/gm, '') : err]).toEqual([0, ''])
   return out.trimEnd().split('\n').slice(1)
 }

@@ -52,6 +52,9 @@ export interface LocalFile {
   readonly schemaId: number
 }
 
+/** A version, and the fields that it renames. */
+export type Renaming = readonly [Version, readonly string[]]
+
 /** The state from which a conversion continues. */
 export interface Start {
   readonly columns: Columns
@@ -61,8 +64,8 @@ export interface Start {
 
 /** The files of a topic. Each record in the selected times is a row in one of them. */
 export interface TopicFiles extends Start {
-  /** Clauses on what the files leave open. */
-  readonly notes: readonly string[]
+  /** The versions that would rename fields if skipped records had them. */
+  readonly unread: readonly Renaming[]
   readonly files: readonly LocalFile[]
   /** The records that do not fit the columns. */
   readonly deadLetters: readonly LocalFile[]
@@ -77,7 +80,7 @@ class Gatherer implements TopicFiles {
   columns = FIRST_COLUMNS
   /** Without a table, no schema changes the answers about plain JSON. */
   takesText = true
-  readonly notes: string[] = []
+  unread: readonly Renaming[] = []
   readonly files: LocalFile[] = []
   readonly deadLetters: LocalFile[] = []
   readonly #sources: Sources
@@ -178,7 +181,7 @@ class Gatherer implements TopicFiles {
   }
 
   /** Returns the columns with the fields of unread versions, and those of them that rename. */
-  async withVersions(): Promise<[Columns, Version[]]> {
+  async withVersions(): Promise<[Columns, Renaming[]]> {
     const { ranks, withdrawn } = this.#lineage
     const versions = (this.#subjects?.named ?? []).flatMap((all) =>
       all.filter(({ id = 0, version }) => version <= (all[0]?.version ?? 0) && !withdrawn.has(id)),
@@ -187,7 +190,7 @@ class Gatherer implements TopicFiles {
     const used = new Set(Array.from(this.#schemas.values(), idOf))
     const history = { versions, ranks, compile: await this.#compiler() }
     const [columns, skipped] = withAllVersions(history, this.columns)
-    return [columns, skipped.filter(({ id = 0 }) => !used.has(id))]
+    return [columns, [...skipped].filter(([{ id = 0 }]) => !used.has(id))]
   }
 
   async #compiler(): Promise<ConvertTools['compile']> {
@@ -291,10 +294,7 @@ export async function gatherFiles(
       await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
       ;[columns, renaming] = await gatherer.withVersions()
       // The table that a second gathering starts from has seen them all.
-      for (const { version } of first ? [] : renaming)
-        gatherer.notes.push(
-          `version ${version} renames a field, which counts if it has records at other times`,
-        )
+      if (first === undefined) gatherer.unread = renaming
     }
     gatherer.columns = columns
   }

@@ -27,6 +27,17 @@ export function doubtsOf(columns: Columns, fields: readonly string[] | null): st
   ]
 }
 
+/** Says which of `fields` may have another name, because a condition has skipped records. */
+export const unreadRenames = ({ unread }: TopicFiles, fields: readonly string[] | null): string[] =>
+  unread.flatMap(([{ version }, names]) => {
+    const name = names.find(
+      (one) => fields?.some((field) => field.toLowerCase() === one.toLowerCase()) ?? true,
+    )
+    return name
+      ? `version ${version} renames ${name}, which counts if it has records at other times`
+      : []
+  })
+
 /**
  * Gathers a topic's files, and again without its table if one of `fields` is split or stale.
  * `count` returns the selected rows of some files.

@@ -156,7 +156,7 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
         ...(await sourceOf(found.stored)),
         version: found.version,
         isDeleted: found.isDeleted,
-        isWithdrawn: found.isWithdrawn,
+        follows: found.follows,
       }
     },
   }

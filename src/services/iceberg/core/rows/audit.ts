@@ -54,7 +54,9 @@ export function audited(
       const former = fields.flatMap((field) => (isNumbered(field.owners[0]) ? [] : field.former))
       // The new name may rest on one version, which a later one has left behind.
       const isLone = (field: Identity): boolean =>
-        field.lastId < lastId &&
+        fields.some(
+          (other) => other.lastId > field.lastId && other.owners[0] === field.owners[0],
+        ) &&
         !isNumbered(field.owners[0]) &&
         field.former.some(([, end]) => end === field.lastId)
       return fields.some((field) => isLone(field) || former.some(([name]) => name === field.name))

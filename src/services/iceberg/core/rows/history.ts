@@ -1,8 +1,8 @@
 // Decides which versions of a subject may rename a column, and finds the tables that others have.
 //
-// A version renames only if a record has it, and only until it is withdrawn: deleted as the latest,
-// with an old name back in force. A table remembers the versions whose aliases it has applied. If
-// one of them is withdrawn later, the table is stale, and its rebuild drops those columns.
+// A version renames only if a record has it, and only until it is withdrawn: the subject has gone on
+// from an earlier one, with an old name. A table remembers the versions whose renames it has
+// applied. If one is withdrawn later, the table is stale, and its rebuild drops those columns.
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Columns } from '../format/columns.ts'
 import { holderOf, isNumbered } from './identity.ts'
@@ -13,7 +13,8 @@ import { hasAliases, ranksOf, type Subjects, type Version } from './versions.ts'
 const [USED, STALE] = ['used/', 'stale/']
 /** The values of USED: a record has the version, it is also applied, or it may have been. */
 const [KNOWN, APPLIED, PERHAPS] = [0, 1, 2]
-const LOWEST_RANK = 0.5
+/** The rank of a withdrawn Protobuf version. */
+export const LOWEST_RANK = 0.5
 const OLDER = 'an older release'
 
 const REASONS: Record<Reason, string> = {
@@ -91,33 +92,42 @@ function hasAgain(version: Version | undefined, name: string): boolean {
   return names?.has(name) === true && aliases?.has(name) === false
 }
 
-/** Returns the applied versions that are deleted for good, and whose old names are back. */
-export function purgedIds(columns: Columns, versions: readonly Version[]): number[] {
+/** Whether the subject has gone on from a version before the one at `at`, which is deleted. */
+function isSkipped(versions: readonly Version[], at: number): boolean {
   const live = liveOf(versions)
+  const skips = ({ version, follows }: Version): boolean =>
+    version > at && (follows ?? (live.some((one) => one.version < at) ? 0 : at)) < at
+  return at > (live.at(-1)?.version ?? Infinity) || versions.some(skips)
+}
+
+const liveAfter = (versions: readonly Version[], at: number): Version | undefined =>
+  liveOf(versions).find(({ version }) => version > at) ?? liveOf(versions).at(-1)
+
+/** Returns the applied versions that were withdrawn, and then deleted for good. */
+export function purgedIds(columns: Columns, versions: readonly Version[]): number[] {
+  const fields = Object.values(columns.fields).flat()
   return usedIds(columns).filter((id) => {
     if (versions.some((version) => version.id === id)) return false
-    const next = live.find((version) => (version.id ?? 0) > id) ?? live.at(-1)
-    return Object.values(columns.fields)
-      .flat()
-      .some(({ former, owners }) =>
-        former.some(
-          ([name, end]) => end === id && hasAgain(next, `${holderOf(owners[0])} ${name}`),
-        ),
-      )
+    // Its number is gone too, and may have been given again. It came just after these.
+    const earlier = versions.filter((one) => (one.id ?? 0) < id).map(({ version }) => version)
+    const at = Math.max(0, ...earlier) + 0.5
+    if (earlier.length === 0 || !isSkipped(versions, at)) return false
+    const next = liveAfter(versions, at)
+    return fields.some(({ former, owners: [owner] }) =>
+      former.some(
+        ([name, end]) =>
+          end === id && (isNumbered(owner) || hasAgain(next, `${holderOf(owner)} ${name}`)),
+      ),
+    )
   })
 }
 
 function withdrawnIds(versions: readonly Version[]): Set<number> {
-  const live = liveOf(versions)
-  const ranks = ranksOf(versions)
-  const rankOf = (version?: Version): number => ranks.get(version?.id ?? 0) ?? Infinity
+  const live = new Set(liveOf(versions).map(({ id }) => id))
   const isWithdrawn = (own: Version): boolean => {
-    if (!own.isDeleted || live.some(({ id }) => id === own.id)) return false
-    if (own.type === 'PROTOBUF') return rankOf(live.at(-1)) < rankOf(own)
-    const isRetracted = own.isWithdrawn ?? live.some(({ version }) => version < own.version)
-    if (!isRetracted || !hasAliases(own)) return false
-    const next = live.find(({ version }) => version > own.version) ?? live.at(-1)
-    return [...namesIn(own).aliases].some((old) => hasAgain(next, old))
+    if (live.has(own.id) || !isSkipped(versions, own.version)) return false
+    const next = liveAfter(versions, own.version)
+    return own.type === 'PROTOBUF' || [...namesIn(own).aliases].some((old) => hasAgain(next, old))
   }
   return new Set(versions.filter(isWithdrawn).map(({ id = 0 }) => id))
 }
@@ -186,13 +196,14 @@ export const usedIds = (columns: Columns): number[] => [
   ...renamersOfNumbers(columns),
 ]
 
+/** The versions that have given a Protobuf field a name which it no longer or newly has. */
 const renamersOfNumbers = ({ fields }: Columns): Set<number> =>
   new Set(
     Object.values(fields)
       .flat()
-      .flatMap(({ owners, former, lastId }) =>
-        isNumbered(owners[0]) && lastId >= 1 && former.some(([, end]) => end === lastId)
-          ? Math.floor(lastId)
+      .flatMap(({ owners, former, firstId }) =>
+        isNumbered(owners[0]) && former.length > 0
+          ? [firstId, ...former.map(([, end]) => end)].map(Math.floor).filter(Boolean)
           : [],
       ),
   )

@@ -12,7 +12,7 @@ import {
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
-import { isSuspect, staleReasons, usedIn } from './history.ts'
+import { LOWEST_RANK, isSuspect, staleReasons, usedIn } from './history.ts'
 import { isText } from './identity.ts'
 import { shortened } from './source.ts'
 
@@ -189,16 +189,25 @@ export function ambiguousNames(columns: Columns, names: Names, usesAll = false):
   const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())].map(
     ([path, same]) => [path, [...same, ...same.flatMap(swapped)]] as const,
   )
+  const inherited = all.flatMap(({ field: { name, firstId, former }, path }) =>
+    firstId === LOWEST_RANK &&
+    former.length > 0 &&
+    (usesAll || (names?.some((one) => stem(one) === stem(name)) ?? true))
+      ? `${path} has values that a withdrawn version has called ${former.map(([old]) => printable(old)).join(' or ')}`
+      : [],
+  )
   return bounded(
-    twins.flatMap(([path, same]) => {
-      const name = same[0]?.field.name.toLowerCase()
-      const isSwapped = same.some((one) => one.path.toLowerCase() !== path)
-      const isUsed =
-        (usesAll && isSwapped) || (names?.some((one) => one.toLowerCase() === name) ?? true)
-      const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
-      if (same.length === 1 || !isUsed || !hasPlain) return []
-      return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
-    }),
+    inherited.concat(
+      twins.flatMap(([path, same]) => {
+        const name = same[0]?.field.name.toLowerCase()
+        const isSwapped = same.some((one) => one.path.toLowerCase() !== path)
+        const isUsed =
+          (usesAll && isSwapped) || (names?.some((one) => one.toLowerCase() === name) ?? true)
+        const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
+        if (same.length === 1 || !isUsed || !hasPlain) return []
+        return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
+      }),
+    ),
   )
 }
 
@@ -313,7 +322,10 @@ export interface Lasting {
 const NUMBERS: readonly ColumnType[] = ['int', 'long', 'float', 'double']
 
 /** Returns all but the columns that a rebuild is meant to correct, or to convert. */
-export function lastingColumns(table: Columns, rebuilt: Columns): Lasting[] {
+export function lastingColumns(table: Columns, rebuilt: Columns, namesContext: boolean): Lasting[] {
+  // The operator has settled a doubt about all values.
+  if (namesContext && Object.keys(table.aliases).some((key) => /^(type|stale)\/context$/.test(key)))
+    return []
   const kept = new Set(idsOf(rebuilt.schema))
   const visit = (parentId: number, columns: readonly Column[], at: string): Lasting[] => {
     const fields = table.fields[parentId] ?? []
@@ -329,7 +341,10 @@ export function lastingColumns(table: Columns, rebuilt: Columns): Lasting[] {
       const [id = 0] = before
       if (own.length > 1) {
         const twin = rebuilt.fields[parentId]?.find(
-          (one) => one.name === name && one.firstId === field.firstId,
+          (one) =>
+            one.name === name &&
+            String([one.owners[0], one.records?.[0]]) ===
+              String([field.owners[0], field.records?.[0]]),
         )
         const isPlain = own.every((one) => !one.meaning && NUMBERS.includes(typeOf(one.id)))
         return twin && isPlain ? [{ path, before, after: twin.columns.map((one) => one.id) }] : []

@@ -58,21 +58,25 @@ export function withRenamesUpTo(
   return informed(learn(history, columns, between, 'names'), row, rank, 'names')
 }
 
-/** Adds the fields of versions. It skips those that would rename a column of `first`. */
-export function withAllVersions(history: History, first: Columns): [Columns, skipped: Version[]] {
+/** Adds the fields of versions. Those that would rename fields of `first` are listed instead. */
+export function withAllVersions(
+  history: History,
+  first: Columns,
+): [Columns, skipped: Map<Version, string[]>] {
   const namesOf = ({ fields, schema }: Columns): string[] => [
     ...schema.fields.map(({ id, name }) => `${id} ${name}`),
     ...Object.values(fields).flatMap((all) =>
       all.map(({ columns, name, isStranded }) => `${columns[0]?.id} ${name} ${isStranded}`),
     ),
   ]
-  const [names, skipped] = [namesOf(first), [] as Version[]]
+  const [names, skipped] = [namesOf(first), new Map<Version, string[]>()]
   let columns = first
   for (const version of history.versions.toSorted((a, b) => a.version - b.version)) {
     const next = learn(history, columns, [version], 'fields')
     const kept = new Set(namesOf(next))
-    if (names.every((name) => kept.has(name))) columns = next
-    else skipped.push(version)
+    const lost = names.filter((name) => !kept.has(name)).map((name) => name.split(' ')[1] ?? '')
+    if (lost.length === 0) columns = next
+    else skipped.set(version, lost)
   }
   return [columns, skipped]
 }

@@ -16,7 +16,8 @@ export interface Version extends SchemaSource {
   readonly version: number
   readonly id?: number
   readonly isDeleted?: boolean
-  readonly isWithdrawn?: boolean | undefined
+  /** See `SubjectVersion`. */
+  readonly follows?: number | null | undefined
 }
 
 /** The characters of a schema and its references. */

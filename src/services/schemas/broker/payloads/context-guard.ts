@@ -76,7 +76,11 @@ async function faultOf(
   const all = (await list<string>(deps, 'GET /subjects', `:*:${topic.name}-`)).filter(isOwn)
   const within = (prefix: string): string[] =>
     all.filter((subject) => contextOf(subject) === qualified(prefix, ''))
-  if (from !== '' && within(from).length === 0)
+  if (
+    from !== '' &&
+    within(from).length === 0 &&
+    (await list(deps, 'GET /subjects', from)).length > 0
+  )
     return 'its ids cannot be compared without a subject'
   // The first context that a topic names says which of its namesakes the writers have used.
   for (const subject of within(to).length > 0 ? [from, to].flatMap(within) : all) {

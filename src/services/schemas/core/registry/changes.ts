@@ -48,13 +48,14 @@ export function checkRoom(state: State): void {
 /** Writes a version. */
 export function writeVersion(
   editor: Editor,
-  at: Pick<Version, 'subject' | 'version'> & { stored: Pick<Stored, 'id' | 'guid' | 'content'> },
+  at: Pick<Version, 'subject' | 'version' | 'follows'> & {
+    stored: Pick<Stored, 'id' | 'guid' | 'content'>
+  },
   deleted: boolean,
 ): void {
-  const { subject, version, stored } = at
+  const { subject, version, stored, follows } = at
   const value = { subject, version, id: stored.id, guid: stored.guid, ...stored.content, deleted }
-  const withdrawn = deleted ? editor.state.versions(subject).at(-1)?.version === version : undefined
-  editor.write({ keytype: 'SCHEMA', subject, version }, { ...value, withdrawn })
+  editor.write({ keytype: 'SCHEMA', subject, version }, { ...value, follows })
 }
 
 /** Records that an id is never to be issued again. */

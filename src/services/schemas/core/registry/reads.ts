@@ -58,7 +58,7 @@ async function schemaJson(...call: Parameters<typeof textOf>): Promise<object> {
 /** Returns a version as the API shows it. */
 export async function versionJson(
   state: State,
-  { subject, version, stored, isDeleted, isWithdrawn }: Version,
+  { subject, version, stored, isDeleted, follows }: Version,
   request: RegistryRequest,
   analyst: Analyst,
 ): Promise<object> {
@@ -69,7 +69,7 @@ export async function versionJson(
     id: stored.id,
     ...schema,
     ...(isDeleted && { deleted: true }),
-    ...('topic' in request.query && { isWithdrawn }),
+    ...('topic' in request.query && { follows }),
   }
 }
 

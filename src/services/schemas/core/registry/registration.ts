@@ -205,7 +205,8 @@ function add(
     version,
     id,
     guid,
-  }: Pick<Version, 'subject' | 'version'> & { id: number; guid?: string },
+    follows = null,
+  }: Pick<Version, 'subject' | 'version' | 'follows'> & { id: number; guid?: string },
   content: Content,
 ): Version {
   const { state } = editor
@@ -222,7 +223,7 @@ function add(
   const before = state.subjects.get(subject)?.get(version)
   assert(before === undefined || before.stored.id === id, 'A version keeps its id')
   const stored = state.byId(context, id) ?? { id, guid: own, content }
-  writeVersion(editor, { subject, version, stored }, false)
+  writeVersion(editor, { subject, version, stored, follows }, false)
   return must(state.subjects.get(subject)?.get(version), 'A written version exists')
 }
 
@@ -301,7 +302,12 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
   const equal = state.byDigest(given.context, state.digestOf(content))
   return add(
     editor,
-    { subject, version, id: idFor(state, subject, equal, request.query[TOPIC_STATE]?.[0]) },
+    {
+      subject,
+      version,
+      follows: versions.at(-1)?.version ?? 0,
+      id: idFor(state, subject, equal, request.query[TOPIC_STATE]?.[0]),
+    },
     content,
   )
 }

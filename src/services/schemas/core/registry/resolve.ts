@@ -21,7 +21,7 @@ export interface IdReader {
 /** Without `stored` and `refusal`, the id is unknown or its schema is gone. */
 export interface Resolved {
   readonly stored?: Stored | undefined
-  /** A subject that has it, if possible one of the reader's. */
+  /** A subject that has it, if possible one of the reader's, or else one in which it is live. */
   readonly owner?: string | undefined
   /** Set if a writer could have meant the same id of another context. */
   readonly isContested?: boolean
@@ -45,7 +45,10 @@ function agrees(state: State, id: number, a: string, b: string): boolean {
 /** Returns the schema of an id. */
 export function resolveId(state: State, reader: IdReader, id: number): Resolved {
   const owned = (stored: Stored | undefined): Resolved => {
-    const owners = Array.from(stored?.versions ?? [], ({ subject }) => subject)
+    const all = [...(stored?.versions ?? [])].sort(
+      (a, b) => Number(a.isDeleted) - Number(b.isDeleted),
+    )
+    const owners = all.map(({ subject }) => subject)
     const own = reader.subjects.map((subject) => qualified(stored?.context ?? '', subject))
     return { stored, owner: own.find((subject) => owners.includes(subject)) ?? owners[0] }
   }
@@ -60,7 +63,9 @@ export function resolveId(state: State, reader: IdReader, id: number): Resolved 
     const names = claims.map(contextName).join(' and ')
     return { refusal: `the id ${id} differs between the contexts ${names}` }
   }
-  const isDoubted = claims.length === 0 ? rivals.length > 0 : rivals.includes('')
+  // An import cannot skip the ids that the topic's records have from the default context.
+  const isImported = [...(state.byId(own, id)?.versions ?? [])].some((at) => at.follows === null)
+  const isDoubted = claims.length === 0 ? rivals.length > 0 : isImported && rivals.includes('')
   const places = isTied || claims.length === 0 ? [own] : claims
   const [stored] = places.flatMap((context) => state.byId(context, id) ?? [])
   return { ...owned(stored), isContested: isTied || isDoubted, isUnclaimed: claims.length === 0 }

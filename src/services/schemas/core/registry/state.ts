@@ -40,8 +40,8 @@ export interface Version {
   readonly version: number
   readonly stored: Stored
   isDeleted: boolean
-  /** Whether it was the latest when it was deleted. Earlier releases have not recorded that. */
-  isWithdrawn?: boolean | undefined
+  /** See `SubjectVersion`. */
+  readonly follows?: number | null | undefined
 }
 
 /** The ids of one context. */
@@ -254,22 +254,24 @@ export class State {
 
   #version({ subject, version }: Key, value: Decoded['value']): void {
     if (version === undefined) return
-    const { id, guid, md5, deleted, withdrawn } = value ?? {}
-    const status = {
-      isDeleted: deleted === true,
-      isWithdrawn: typeof withdrawn === 'boolean' ? withdrawn : undefined,
-    }
+    const { id, guid, md5, deleted, follows } = value ?? {}
     const content = value && contentOf(value)
     const context = contextOf(subject)
     const ids = this.#idsOf(context)
     if (isPositive(id)) ids.last = Math.max(ids.last, id)
     const before = this.subjects.get(subject)?.get(version)
-    if (before !== undefined && before.stored.id === id) Object.assign(before, status)
+    if (before !== undefined && before.stored.id === id) before.isDeleted = deleted === true
     else if (before !== undefined) this.#remove(before)
     if (before?.stored.id === id || !isPositive(id) || !content || typeof content === 'string')
       return
     const stored = ids.schemas.get(id) ?? this.#store({ context, id, content }, guid, md5)
-    const added = { subject, version, stored, ...status }
+    const added = {
+      subject,
+      version,
+      stored,
+      isDeleted: deleted === true,
+      follows: typeof follows === 'number' || follows === null ? follows : undefined,
+    }
     stored.versions.add(added)
     this.subjects.set(
       subject,
