@@ -1,7 +1,7 @@
 // Decides which versions of a subject may rename a column, and finds the tables that others have.
 //
-// A version renames only if a record has it, and only until it is withdrawn: the subject has gone on
-// from an earlier one, with an old name. A table remembers the versions whose renames it has
+// A version renames only if a record has it, and only until it is withdrawn: the subject has gone
+// on from an earlier one, with an old name. A table remembers the versions whose renames it has
 // applied. If one is withdrawn later, the table is stale, and its rebuild drops those columns.
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Columns } from '../format/columns.ts'

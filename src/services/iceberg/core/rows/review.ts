@@ -189,13 +189,12 @@ export function ambiguousNames(columns: Columns, names: Names, usesAll = false):
   const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())].map(
     ([path, same]) => [path, [...same, ...same.flatMap(swapped)]] as const,
   )
-  const inherited = all.flatMap(({ field: { name, firstId, former }, path }) =>
-    firstId === LOWEST_RANK &&
-    former.length > 0 &&
-    (usesAll || (names?.some((one) => stem(one) === stem(name)) ?? true))
-      ? `${path} has values that a withdrawn version has called ${former.map(([old]) => printable(old)).join(' or ')}`
-      : [],
-  )
+  const inherited = all.flatMap(({ field: { name, firstId, former }, path }) => {
+    const isUsed = usesAll || (names?.some((one) => stem(one) === stem(name)) ?? true)
+    if (firstId !== LOWEST_RANK || former.length === 0 || !isUsed) return []
+    const olds = former.map(([old]) => printable(old)).join(' or ')
+    return `${path} has values that a withdrawn version has called ${olds}`
+  })
   return bounded(
     inherited.concat(
       twins.flatMap(([path, same]) => {
@@ -205,7 +204,8 @@ export function ambiguousNames(columns: Columns, names: Names, usesAll = false):
           (usesAll && isSwapped) || (names?.some((one) => one.toLowerCase() === name) ?? true)
         const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
         if (same.length === 1 || !isUsed || !hasPlain) return []
-        return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
+        const columns = same.map(listed).join(' and ')
+        return `the name ${path} fits several fields, which are in ${columns}`
       }),
     ),
   )
