@@ -37,7 +37,7 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-forgets-tail': [
     edit('broker/diskless/forks', 'manifest !== head && supersedes', 'false && supersedes'),
   ],
-  'history-adopts-blindly': [edit('broker/history/adoption', 'isNew &&', 'false &&')],
+  'history-adopts-blindly': [edit('broker/history/adoption', 'isProven ||', 'true ||')],
   'history-adopts-without-fork': [
     edit('replication/core/takeover', '(assignment.forkEpoch ?? -1)', '-1'),
   ],

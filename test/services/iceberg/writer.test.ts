@@ -124,6 +124,20 @@ test('Manifests and metadata files stay bounded, and the line of snapshots unbro
   expect((await readTable(deps.store, topicId))?.files).toHaveLength(140)
 })
 
+test('A snapshot ages from the end of the slow commit that replaces it', async () => {
+  let [nowMs, stallMs] = [0, 0]
+  const confirm = (): Promise<void> => ((nowMs += stallMs), Promise.resolve())
+  const writer = await TableWriter.open({ ...depsOf(), clock: { wallMs: () => nowMs }, confirm })
+  await append(writer, 0, 'first')
+  stallMs = 60_000
+  await append(writer, 1, 'second')
+  stallMs = 0
+  await writer.expire(nowMs - 5000)
+  expect(writer.tables.topics.metadata.snapshots).toHaveLength(2)
+  await writer.expire(nowMs + 5000)
+  expect(writer.tables.topics.metadata.snapshots).toHaveLength(1)
+})
+
 function lineOf(ids: readonly number[], summary = {}): Metadata {
   const snapshots = ids.map((id) => ({
     ...{ 'snapshot-id': id, 'parent-snapshot-id': id - 1, 'sequence-number': id },

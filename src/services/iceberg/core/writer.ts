@@ -98,6 +98,8 @@ export class TableWriter {
   /** The metadata keys that this writer has put into the version hints, and the hints' tokens. */
   readonly #hinted: Partial<Record<TableName, { key: string; token: ObjectToken }>> = {}
   #sweptState = ''
+  /** The longest commit. Readers see a snapshot up to that much later than its timestamp. */
+  #slowestMs = 0
 
   private constructor(deps: WriterDeps) {
     this.#deps = deps
@@ -243,6 +245,7 @@ export class TableWriter {
   async commit(changes: Partial<Record<TableName, Change>>, side: Side = 'tables'): Promise<void> {
     const tables = { ...must(this[side], 'A rebuild has begun') }
     assert(side === 'staged' || !this.isBroken, 'Only a rebuild changes broken tables')
+    const startMs = this.#deps.clock.wallMs()
     let steps = 1
     for (const name of TABLES) {
       const change = changes[name]
@@ -259,6 +262,7 @@ export class TableWriter {
     }
     const id = this.#head.staged?.id ?? 0
     await this.#publish(side === 'staged' ? { staged: { id, tables } } : { tables, steps })
+    this.#slowestMs = Math.max(this.#slowestMs, this.#deps.clock.wallMs() - startMs)
   }
 
   /** Begins a rebuild with empty tables, unless this one has begun. */
@@ -297,8 +301,9 @@ export class TableWriter {
   /** Removes the snapshots that were replaced before `beforeMs`, or up to `version`. */
   async expire(beforeMs: number, version = 0): Promise<void> {
     const tables = { ...this.tables }
+    const stampedMs = beforeMs - this.#slowestMs
     for (const name of TABLES) {
-      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, beforeMs, version))
+      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, stampedMs, version))
     }
     if (TABLES.some((name) => tables[name] !== this.tables[name])) await this.#publish({ tables })
   }
