@@ -38,7 +38,7 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
   'restore-keeps-lost-rows': bug(
     11,
     ['iceberg', 'restore'],
-    edit('src/services/iceberg/broker/restore', 'await attempt(ports, id, rollback)', '0'),
+    edit('src/services/iceberg/broker/restore', 'await attempt(ports, topic, rollback)', '0'),
   ),
   'records-before-schemas': bug(
     1,
