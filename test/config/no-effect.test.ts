@@ -18,7 +18,7 @@ import type { Setting } from '../../src/config/setting.ts'
 import { settingFault } from '../../src/config/setting.ts'
 import { TOPIC_SETTINGS, topicSetting } from '../../src/config/topic-settings.ts'
 import { topicValues } from '../../src/config/topic-values.ts'
-import { SYNCED_SETTING } from '../../src/services/schemas/ports/origins.ts'
+import { DECIMAL_SETTING, SYNCED_SETTING } from '../../src/services/schemas/ports/origins.ts'
 
 /** Returns the fields that are read, such as `BrokerSettings.nodeId`, and the names. */
 function findReadFields(wanted: readonly string[]): Set<string> {
@@ -76,7 +76,8 @@ function dependentFields({ type, oneOf }: Setting, build: (value: string) => obj
 }
 
 function topicFields(setting: Setting): string[] {
-  if (setting === STORAGE_MODE || setting.name === SYNCED_SETTING) return [setting.name]
+  const readByName = [STORAGE_MODE.name, SYNCED_SETTING, DECIMAL_SETTING]
+  if (readByName.includes(setting.name)) return [setting.name]
   // Tiering, tables and validation are on because other settings depend on them.
   const base = (name: string): string =>
     /^(remote\.storage|table|iceberg)\.enable$|\.validation$/.test(name)
