@@ -11,6 +11,7 @@ import type { QuotaKind } from '../../src/security/quota/quota.ts'
 import { callOf } from '../deadline.ts'
 import { ProblemError, forbidden, unauthenticated } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
+import type { SignOn } from '../sign-on/settings.ts'
 import type { RequestCredentials, Auth } from './auth.ts'
 import { Caller, isValid } from './caller.ts'
 import type { Need } from './needs.ts'
@@ -37,6 +38,8 @@ export interface Guard {
   /** The quotas of the auth settings, or null. */
   readonly quotas: Quotas | null
   readonly origins: readonly string[]
+  /** The provider at which people sign in, if any. */
+  readonly signOn?: SignOn | undefined
   /** Null if the gateway enforces only its own grants. */
   readonly cluster: ClusterSecurity | null
   /** Only a broker accepts other gateways. */

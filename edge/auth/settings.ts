@@ -6,6 +6,7 @@ import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { SharedQuotas } from '../../src/ports/shared-cache.ts'
 import { POLICY_HEARTBEAT_MS, type ClusterSecurity } from '../../src/security/gateway-policy.ts'
+import { SIGN_ON, type SignOn, type SignOnSettings } from '../sign-on/settings.ts'
 import { ApiKeys, type ApiKey } from './api-keys.ts'
 import { Auth } from './auth.ts'
 import type { Guard } from './guard.ts'
@@ -19,6 +20,7 @@ import { StreamTokens } from './stream-tokens.ts'
 export interface AuthSettings {
   readonly keys: readonly ApiKey[]
   readonly issuers: readonly JwtIssuer[]
+  readonly signOn?: SignOnSettings | undefined
   /** Signs tokens and links. At least 32 bytes, or null to disable both. */
   readonly streamSecret: Uint8Array | null
   /** Allowed browser origins. */
@@ -78,6 +80,7 @@ const FILE_SCHEMA = z.strictObject({
       }),
     ),
   ),
+  signOn: z.optional(SIGN_ON),
   streamSecret: z.optional(z.string().check(z.minLength(32))),
   origins: z.optional(
     z.array(
@@ -127,6 +130,7 @@ export function parseAuthSettings(path: string, content: unknown): AuthSettings 
   return {
     keys: keys.map((key) => ({ ...key, grants: key.grants.flatMap(grantsOf) })),
     issuers,
+    signOn: parsed.data.signOn,
     streamSecret: streamSecret === undefined ? null : new TextEncoder().encode(streamSecret),
     origins,
     policyAgeMsMax: 1000 * (parsed.data.policyAgeSecondsMax ?? NO_AUTH.policyAgeMsMax / 1000),
@@ -169,6 +173,7 @@ const grantsOf = (text: string): Grant[] => [parseGrant(text) ?? []].flat()
 
 /** The ports of a guard. */
 export interface GuardPorts extends IssuerPorts {
+  readonly fetch: SignOn['fetch']
   readonly clock: Clock
   readonly crypto: Pick<Crypto, 'sha256'>
   /** Quota counters shared between gateways. If absent, each gateway counts separately. */
@@ -181,7 +186,7 @@ export interface GuardPorts extends IssuerPorts {
 
 /** Creates the guard that enforces the settings and the cluster's policy. */
 export function guardOf(settings: AuthSettings | null, ports: GuardPorts): Guard {
-  const { keys, issuers, streamSecret, quotas, origins } = settings ?? NO_AUTH
+  const { keys, issuers, streamSecret, quotas, origins, signOn } = settings ?? NO_AUTH
   const { clock, cluster = null, allowsAnonymous = false } = ports
   const auth = new Auth({
     users: cluster ?? {},
@@ -198,6 +203,7 @@ export function guardOf(settings: AuthSettings | null, ports: GuardPorts): Guard
     clock,
     origins,
     cluster,
+    signOn: signOn && { settings: signOn, fetch: ports.fetch },
     quotas: quotas && new Quotas(ports.clock, quotas, ports.sharedQuotas),
   }
 }
