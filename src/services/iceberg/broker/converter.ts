@@ -1,6 +1,6 @@
 // Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
-// is unreachable the conversion fails and is repeated, so an outage causes no dead letters. What it
-// has fetched holds for one revision of the registry.
+// is unreachable the conversion fails and is repeated, so an outage causes no dead letters. The
+// fetched schemas hold for one revision of the registry.
 import { OperatingError } from '../../../base/errors.ts'
 import { historyOf } from '../../../cluster/links/state.ts'
 import { originsOf } from '../../../cluster/links/writers.ts'
