@@ -89,18 +89,18 @@ export function createGateway(deps: GatewayDeps): Gateway {
   for (const [path, status] of deps.servesProbes === true ? PROBES : []) {
     app.get(path, (context) => context.json({ status }, 200, { 'cache-control': 'no-store' }))
   }
-  const { origins = [] } = deps
-  if (deps.isLocal === true) app.use(onlyOwnHosts(origins))
+  const originsOf = (): readonly string[] => deps.origins ?? deps.guard?.origins ?? []
+  if (deps.isLocal === true) app.use(onlyOwnHosts(originsOf()))
   app.use(async (context, next) => {
+    const origins = originsOf()
     checkEscapes(context.req.url)
     const [origin, host] = [context.req.header('origin'), context.req.header('host')]
     if (deps.guard === undefined) checkOrigin(origin, host, origins)
     // CORS does not cover WebSockets, so the gateway must check their origin itself.
     else if (isSocketUpgrade(context)) checkOrigin(origin, host, [...origins, ...ownOrigins(host)])
-    await next()
+    if (origins.length === 0) return next()
+    return cors({ origin: corsOrigin(origins), exposeHeaders: EXPOSED_HEADERS })(context, next)
   })
-  if (origins.length > 0)
-    app.use(cors({ origin: corsOrigin(origins), exposeHeaders: EXPOSED_HEADERS }))
   const topics = new TopicCache(deps.upstream, deps.clock)
   const tail = new Tail(deps, topics)
   const { relay } = deps

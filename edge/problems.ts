@@ -57,14 +57,15 @@ export const forbidden = (action: string, remedy = 'ask for a grant'): ProblemEr
  * keys. It offers no Basic challenge, because a browser would then remember and resend the
  * password.
  */
-export const unauthenticated = (): ProblemError =>
+export const unauthenticated = (reason?: string): ProblemError =>
   new ProblemError({
     status: 401,
     type: 'unauthenticated',
     title: 'Authentication required',
-    detail:
-      'Send a valid API key or an unexpired token as Authorization: Bearer, or the name and ' +
-      'password of a cluster user as Authorization: Basic.',
+    detail: reason
+      ? `The credential is refused: ${reason}.`
+      : 'Send a valid API key or an unexpired token as Authorization: Bearer, or the name and ' +
+        'password of a cluster user as Authorization: Basic.',
     headers: { 'www-authenticate': 'Bearer realm="stratalog"' },
   })
 

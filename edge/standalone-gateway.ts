@@ -23,7 +23,7 @@ import { MirroredInbox } from './bucket/mirrored-inbox.ts'
 import { StoresInUse } from './bucket/stores-in-use.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
-import { NO_AUTH, guardOf, type AuthSettings } from './auth/settings.ts'
+import { NO_AUTH, guardOf, type AuthSettings, type LiveGuard } from './auth/settings.ts'
 import { encryptedBlocks, ownerReader } from './bucket/encryption.ts'
 import type { GatewayDeps } from './deps.ts'
 import { remoteSecurity } from './policy/remote-security.ts'
@@ -72,6 +72,7 @@ export interface StandaloneOptions extends Omit<
 
 /** The dependencies of a standalone gateway. */
 export interface StandaloneDeps extends GatewayDeps {
+  readonly guard?: LiveGuard
   /** The view of the cluster, or null without brokers. */
   readonly topology: Topology | null
   /** Delivers the remaining audit events. */
@@ -94,16 +95,17 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
   const bucket = store && bucketOf(options, store, !enforces)
   const archived = bucket?.archived ?? null
   const client = urls.length === 0 ? null : brokersOf(options, archived?.archive.bucket.inUse)
-  const { origins, policyAgeMsMax: snapshotAgeMsMax } = auth ?? NO_AUTH
+  const snapshotAgeMsMax = (): number => (guard?.settings ?? NO_AUTH).policyAgeMsMax
   const sources = { brokers: client, bucket: archived, snapshotAgeMsMax }
   const cluster = enforces ? remoteSecurity({ ...options, ...sources, isolated }) : null
+  const guard = (auth ?? cluster) && guardOf(auth, { ...options, cluster })
   const brokers = client && new HttpUpstream(client)
   const upstream =
     brokers && archived ? new TieredUpstream({ brokers, archived }, clock) : (brokers ?? archived)
   return {
     ...options,
     ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox }),
-    ...((auth ?? cluster) && { guard: guardOf(auth, { ...options, cluster }), origins }),
+    ...(guard && { guard }),
     ...(client && { forwarder: client }),
     ...(brokers && {
       readDecoded: (place, request, call) => brokers.read(place, request, call, true),

@@ -178,7 +178,7 @@ async function assemble(
     return stores
   }
   cleanups.push(reserveDescriptors(descriptors?.reserved ?? 0))
-  const guardFor = await loadHttpGuard(settings, ports, telemetry)
+  const guardFor = await loadHttpGuard(settings, ports, telemetry, cleanups)
   const deps = httpDeps(settings, telemetry)
   let app: ServedApp = startingApp(deps)
   const connectionsMax = descriptors?.http ?? HTTP_LIMITS.connectionsMax
@@ -380,20 +380,29 @@ async function loadHttpGuard(
   { read }: Settings,
   ports: Pick<BrokerPorts, 'clock' | 'crypto' | 'compression'>,
   telemetry: Telemetry,
+  cleanups: Cleanup[],
 ): Promise<((broker: Broker) => BrokerGuard) | null> {
   const access = httpAccess(read)
   if (access === null) return null
   const { brokerGuard } = await import('../edge/policy/broker-guard.ts')
+  const { followAuthFile } = await import('../edge/auth/auth-file.ts')
   const { parseAuthSettings } = await import('../edge/auth/settings.ts')
   const file =
     access.authFile === null ? null : await readConfig(access.authFile, fs.readFileSync, 'access')
   const auth = file && parseAuthSettings(file.path, file.content)
-  return ({ security }) =>
-    brokerGuard(must(security.http, 'The broker is secured'), auth, {
-      ...ports,
-      fetch,
-      log: (...line) => telemetry.log(...line),
-    })
+  const log: Telemetry['log'] = (...line) => telemetry.log(...line)
+  return ({ security }) => {
+    const cluster = must(security.http, 'The broker is secured')
+    const checks = brokerGuard(cluster, auth, { ...ports, fetch, log })
+    if (file === null) return checks
+    const source = {
+      path: file.path,
+      read: () => fs.promises.readFile(file.path),
+      decode: (bytes: Uint8Array) => readConfig(file.path, () => bytes, 'access'),
+    }
+    cleanups.push(followAuthFile(source, checks.gateway.guard, log))
+    return checks
+  }
 }
 
 const withHostName = <T extends HostPort>(address: T): T =>

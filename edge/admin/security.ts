@@ -1,5 +1,5 @@
 // Describes the admin routes of users, roles, ACLs, quotas and the audit log.
-import { PASSWORD_LENGTH_MIN } from '../../src/ports/admin/security.ts'
+import { ACCESS_ACTIONS, PASSWORD_LENGTH_MIN } from '../../src/ports/admin/security.ts'
 import type * as types from '../../src/ports/admin/security.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../src/security/acl/acl.ts'
 import { aclNames } from '../../src/security/acl/names.ts'
@@ -76,7 +76,17 @@ export const SECURITY: Descriptions<types.SecurityRoutes> = {
     summary: "Replace a user's password",
     body: object({ password: PASSWORD }),
   },
-  'DELETE /v1/admin/users/{user}': { summary: 'Delete a user, but not its ACLs and roles' },
+  'DELETE /v1/admin/users/{user}': { summary: 'Delete and revoke a user. Its ACLs and roles stay' },
+  'GET /v1/admin/revocations': {
+    summary: 'List the revoked users and certificates',
+    query: LISTING,
+    response: listed(object({ subject: TEXT })),
+  },
+  'POST /v1/admin/revocations': {
+    summary: 'End or restore the access of User:NAME, or of the certificate Key:SHA256',
+    body: object<types.AccessChange>({ action: choice(...ACCESS_ACTIONS), subject: NAME }),
+    response: object<types.Reach>({ unconfirmed: list(INTEGER) }),
+  },
   'GET /v1/admin/roles': {
     summary: 'List the members of roles',
     query: LISTING,

@@ -5,6 +5,8 @@
 import { fromBase64 } from '../../src/base/base64.ts'
 import type { BrokerSecurity, Login, UserCredentials } from '../../src/security/gateway-policy.ts'
 import { ANONYMOUS, principalName } from '../../src/security/identity.ts'
+import { JWT_LENGTH_MAX, TOO_LONG } from '../../src/security/jwt/verifier.ts'
+import { unauthenticated } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { holderOf } from './delegation.ts'
 import type { JwtIssuers } from './jwt.ts'
@@ -46,7 +48,7 @@ export interface RequestCredentials {
 /** Why a request has no principal. `refused` is the cluster's verdict, which it has audited. */
 export type Unauthenticated = 'missing' | 'invalid' | 'refused'
 
-const AUTHORIZATION = /^(Basic|Bearer) ([\w.~+/=-]{1,16384})$/i
+const AUTHORIZATION = /^(Basic|Bearer) ([\w.~+/=-]+)$/i
 const JWT = /^[\w-]+\.[\w-]+\.[\w-]+$/
 
 function userOf({ principal: user, ...login }: Login, isAmbient: boolean): Principal {
@@ -68,7 +70,7 @@ export class Auth {
     this.anonymous = deps.allowsAnonymous === true ? userOf(login, true) : 'missing'
   }
 
-  /** Returns the request's principal. Throws `retry` if a verifier is unavailable. */
+  /** Returns the request's principal. Throws a 401 problem, or `retry` if a verifier is down. */
   async authenticate(credentials: RequestCredentials): Promise<Principal | Unauthenticated> {
     const { keys, signers, users } = this.#deps
     const { urlToken, signedUrl } = credentials
@@ -80,12 +82,12 @@ export class Auth {
     if (authorization !== null) return this.#fromHeader(authorization, credentials.host)
     if (key !== null) return keys.find(key) ?? 'invalid'
     if (signedUrl !== null) {
-      return holderOf((await signers?.links.verify(signedUrl)) ?? null, keys) ?? 'invalid'
+      return holderOf((await signers?.links.verify(signedUrl)) ?? null, this.#deps) ?? 'invalid'
     }
     if (urlToken !== null) {
       const token = (await signers?.tokens.verify(urlToken)) ?? null
       const scope = token?.scope.filter(({ action }) => action === 'read') ?? []
-      return holderOf(token && { ...token, scope }, keys) ?? 'invalid'
+      return holderOf(token && { ...token, scope }, this.#deps) ?? 'invalid'
     }
     const der = credentials.certificate
     if (der === null) return 'missing'
@@ -93,12 +95,22 @@ export class Auth {
     return login === null ? 'invalid' : userOf(login, true)
   }
 
+  /** Whether the settings behind a principal that `earlier` has accepted are unchanged. */
+  upholds({ keyStamp = '', issuer = '', scope }: Principal, earlier: Auth): boolean {
+    if (earlier === this) return true
+    const basisIn = ({ keys, issuers }: AuthDeps): string =>
+      JSON.stringify([keys.withStamp(keyStamp), issuers.named(issuer)])
+    const isSigned = scope === undefined || earlier.signers === this.signers
+    return isSigned && basisIn(this.#deps) === basisIn(earlier.#deps)
+  }
+
   async #fromHeader(header: string, host: string): Promise<Principal | Unauthenticated> {
     const { keys, issuers, signers } = this.#deps
     const [, scheme = '', token = ''] = AUTHORIZATION.exec(header) ?? []
     if (scheme.toLowerCase() === 'basic') return this.#login(parseBasic(token), host)
+    if (token.length > JWT_LENGTH_MAX) throw unauthenticated(TOO_LONG)
     if (isStreamToken(token)) {
-      return holderOf((await signers?.tokens.verify(token)) ?? null, keys) ?? 'invalid'
+      return holderOf((await signers?.tokens.verify(token)) ?? null, this.#deps) ?? 'invalid'
     }
     const known = keys.find(token) ?? (await issuers.verify(token))
     return known ?? this.#login(JWT.test(token) ? { token } : null, host)

@@ -7,7 +7,11 @@ import type { Authorizer } from '../../src/security/acl/authorizer.ts'
 import { shortened } from '../../src/security/acl/denial-log.ts'
 import { resourceText } from '../../src/security/acl/names.ts'
 import { NO_AUDIT, type Audit } from '../../src/security/audit/audit-event.ts'
-import type { ClusterSecurity, Policy } from '../../src/security/gateway-policy.ts'
+import {
+  RESERVED_NAME,
+  type ClusterSecurity,
+  type Policy,
+} from '../../src/security/gateway-policy.ts'
 import { principalName, type Identity } from '../../src/security/identity.ts'
 import type { QuotaKind } from '../../src/security/quota/quota.ts'
 import { forbidden, quotaExceeded, unauthenticated } from '../problems.ts'
@@ -29,14 +33,19 @@ export interface CallerDeps {
   readonly action: string
   /** Selects quotas, like Kafka's `client.id`. */
   readonly clientId: string
+  /** Whether the auth settings still accept the client, or the gateway that acts for it. */
+  isUpheld(): boolean
 }
 
-/** Whether a secured cluster accepts the principal's credential at this time. */
-export function isValid(principal: Principal, policy: Policy, wallMs: number): boolean {
-  const { stamp = null, expiresAtMs = null, isUnbound = false } = principal
-  return (
-    !isUnbound && wallMs < (expiresAtMs ?? Infinity) && (stamp === null || policy.hasStamp(stamp))
-  )
+/** Returns the reason why a secured cluster refuses a credential at this time, or null. */
+export function refusalOf(principal: Principal, policy: Policy, wallMs: number): string | null {
+  const { user, issuer, certificateKey, stamp = null, expiresAtMs, isUnbound } = principal
+  if (isUnbound === true) return 'it names no valid user'
+  if (wallMs >= (expiresAtMs ?? Infinity)) return 'it has expired'
+  if (stamp !== null) return policy.hasStamp(stamp) ? null : 'its password or token has ended'
+  if (policy.isRevoked(user)) return 'its user is revoked'
+  if (certificateKey && policy.isRevoked(certificateKey)) return 'its certificate is revoked'
+  return issuer !== undefined && policy.reserved.includes(user) ? RESERVED_NAME : null
 }
 
 /** Decides and meters for one request. Its methods throw if the policy is out of date. */
@@ -117,8 +126,10 @@ export class Caller {
   /** Throws a 401 or 403 problem if the credential has ended or a used right was revoked. */
   verify(): void {
     const { policy } = this
+    if (!this.#deps.isUpheld()) throw unauthenticated()
     if (policy === null) return
-    if (!isValid(this.principal, policy, this.#deps.clock.wallMs())) throw unauthenticated()
+    const refusal = refusalOf(this.principal, policy, this.#deps.clock.wallMs())
+    if (refusal !== null) throw unauthenticated(refusal)
     const { version } = policy.guard.authorizer
     if (this.#verified?.policy === policy && this.#verified.version === version) return
     for (const right of this.#used.values()) if (!this.may(...right)) this.check(...right)

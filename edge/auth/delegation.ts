@@ -1,13 +1,18 @@
 // Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer,
 // within the credential's scope. Every use is decided anew, so the holder loses a right when the
-// issuer does. Without a secured cluster the credential is unbound, and its scope alone decides.
+// issuer does. Without a secured cluster only a key binds them. Otherwise the scope alone decides.
 import { userPrincipal } from '../../src/security/identity.ts'
 import type { ApiKeys } from './api-keys.ts'
+import type { JwtIssuers } from './jwt.ts'
 import { covers, type Grant, type Principal } from './permissions.ts'
 
 /** The signed description of an issuer. It contains no secret. */
 export type Binding =
-  { readonly keyStamp: string } | Pick<Principal, 'user' | 'grants' | 'stamp' | 'expiresAtMs'>
+  | { readonly keyStamp: string }
+  | Pick<
+      Principal,
+      'user' | 'grants' | 'stamp' | 'expiresAtMs' | 'issuer' | 'certificateKey' | 'roles'
+    >
 
 /** The verified content of a token or link. */
 export interface Delegation {
@@ -19,23 +24,34 @@ export interface Delegation {
 }
 
 /** Describes an issuer. Only the grants that overlap `scope` are kept, so URLs stay short. */
-export function bindingOf(issuer: Principal, scope: readonly Grant[]): Binding {
-  const { user, keyStamp, stamp = null, expiresAtMs = null } = issuer
+export function bindingOf(from: Principal, scope: readonly Grant[]): Binding {
+  const { user, keyStamp, issuer, certificateKey, roles, stamp = null, expiresAtMs = null } = from
   if (keyStamp !== undefined) return { keyStamp }
   const overlaps = (held: Grant): boolean =>
     scope.some((wanted) => covers(held, wanted) || covers(wanted, held))
-  return { user, grants: issuer.grants?.filter(overlaps) ?? null, stamp, expiresAtMs }
+  return {
+    user,
+    grants: from.grants?.filter(overlaps) ?? null,
+    stamp,
+    expiresAtMs,
+    ...(issuer && { issuer }),
+    ...(certificateKey && { certificateKey }),
+    ...(roles && { roles }),
+  }
 }
 
-/** Returns the principal of a credential's holder, or null if the issuing key no longer exists. */
-export function holderOf(delegation: Delegation | null, keys: ApiKeys): Principal | null {
+/** Returns the principal of a credential's holder, or null if its key or provider is gone. */
+export function holderOf(
+  delegation: Delegation | null,
+  { keys, issuers }: { readonly keys: ApiKeys; readonly issuers: JwtIssuers },
+): Principal | null {
   if (delegation === null) return null
   const { binding, ...own } = delegation
   if (binding === null) {
     return { ...own, user: userPrincipal(own.name), grants: own.scope, isUnbound: true }
   }
   const issuer = 'keyStamp' in binding ? keys.withStamp(binding.keyStamp) : binding
-  if (issuer === null) return null
+  if (issuer === null || (issuer.issuer !== undefined && !issuers.named(issuer.issuer))) return null
   const expiresAtMs = Math.min(own.expiresAtMs, issuer.expiresAtMs ?? Infinity)
   return { ...issuer, ...own, expiresAtMs }
 }

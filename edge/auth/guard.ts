@@ -13,7 +13,7 @@ import { ProblemError, forbidden, unauthenticated } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
 import type { SignOn } from '../sign-on/settings.ts'
 import type { RequestCredentials, Auth } from './auth.ts'
-import { Caller, isValid } from './caller.ts'
+import { Caller, refusalOf } from './caller.ts'
 import type { Need } from './needs.ts'
 import { checkOrigin, ownOrigins } from './origin.ts'
 import type { Principal } from './permissions.ts'
@@ -31,7 +31,7 @@ export interface Assertion {
   readonly clientId: string
 }
 
-/** The access checks of a gateway. */
+/** The access checks of a gateway. A reload replaces its members, so read them for each request. */
 export interface Guard {
   readonly auth: Auth
   readonly clock: Clock
@@ -104,13 +104,26 @@ export async function admit(
 
 /** Returns the client, or the user for whom a trusted gateway acts. */
 async function identify(guard: Guard, context: Context, route: GuardedRoute): Promise<Caller> {
-  const { cluster, clock, gateways } = guard
+  const { auth, cluster, clock, gateways } = guard
   const { req } = context
   const action = `${route.method} ${route.path}`
   const callerFor = ({ principal, host, clientId }: Assertion, listener: string): Caller => {
-    const { user, mechanism, tokenId = null } = principal
-    const identity: Identity = { principal: user, host, listener, mechanism, tokenId }
-    return new Caller({ cluster, clock, principal, identity, action, clientId })
+    const { user, mechanism, roles, tokenId = null } = principal
+    const identity: Identity = {
+      principal: user,
+      host,
+      listener,
+      mechanism,
+      tokenId,
+      ...(roles && { roles }),
+    }
+    const isUpheld = (): boolean => {
+      const policy = listener === HTTP_LISTENER ? null : cluster?.policy()
+      return (
+        guard.auth.upholds(found, auth) && !(policy && refusalOf(found, policy, clock.wallMs()))
+      )
+    }
+    return new Caller({ cluster, clock, principal, identity, action, clientId, isUpheld })
   }
   const credentials = credentialsOf(context)
   const found = await authenticate(guard, context, route, credentials)
@@ -149,18 +162,19 @@ async function authenticate(
   const rejection = route.needs === 'trust' ? () => untrusted(401) : unauthenticated
   if (principal === 'missing' || principal === 'refused') throw rejection()
   // A cluster user has no grants, so only a policy can limit it.
-  const isAccepted =
-    principal !== 'invalid' &&
-    (policy === null ? principal.grants !== null : isValid(principal, policy, clock.wallMs()))
-  if (!isAccepted) {
+  const isKnown = principal !== 'invalid' && (policy !== null || principal.grants !== null)
+  const refusal = isKnown && policy ? refusalOf(principal, policy, clock.wallMs()) : null
+  if (!isKnown || refusal !== null) {
     policy?.audit.record({
       identity: anonymousIdentity({ host: credentials.host, listener: HTTP_LISTENER }),
       action: 'Authenticate',
       resource: null,
       outcome: 'refused',
-      detail: 'invalid or revoked key, token or link',
+      detail: isKnown
+        ? `credential of ${principal.user}: ${refusal}`
+        : 'invalid or revoked key, token or link',
     })
-    throw rejection()
+    throw rejection(refusal ?? undefined)
   }
   if (principal.isAmbient === true) {
     const host = context.req.header('host')

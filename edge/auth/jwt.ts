@@ -12,9 +12,11 @@ import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import { userPrincipal } from '../../src/security/identity.ts'
+import { rolesOf } from '../../src/security/jwt/groups.ts'
 import { KeySet } from '../../src/security/jwt/key-set.ts'
-import { verifyJwt } from '../../src/security/jwt/verifier.ts'
+import { JWT_LENGTH_MAX, verifyJwt } from '../../src/security/jwt/verifier.ts'
 import { userNameProblem } from '../../src/security/sasl/user-name.ts'
+import { ProblemError, unauthenticated } from '../problems.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
 
 /** Public-key algorithms only. A shared secret would have to be stored on every gateway. */
@@ -30,6 +32,8 @@ export interface JwtIssuer {
   readonly keys: string | JSONWebKeySet
   /** The claim with the user name. Defaults to `sub`. */
   readonly subjectClaim?: string | undefined
+  /** The claim whose groups are roles. */
+  readonly groupsClaim?: string | undefined
   /** The claims with grants. Defaults to the first of `scope`, `scp` and `roles` in the token. */
   readonly grantClaims?: readonly string[] | undefined
   /** Text before each grant, such as Cognito's `RESOURCE/`. */
@@ -38,8 +42,7 @@ export interface JwtIssuer {
 
 /** Tolerated clock skew. */
 const TOLERANCE_S = 30
-const TOKEN_LENGTH_MAX = 8_192
-/** Maximum token age. Tokens cannot be revoked, so they must expire. */
+/** Maximum token age. A single token cannot be revoked, so it must expire. */
 const AGE_S_MAX = 86_400
 
 /** The age at which remote keys are reloaded. */
@@ -66,12 +69,21 @@ export class JwtIssuers {
   readonly #issuers: ReadonlyMap<string, TrustedIssuer>
   readonly #clock: Pick<Clock, 'wallMs'>
 
-  /** Remote key sets are cached, and stay in use while their issuer is down. */
-  constructor(issuers: readonly JwtIssuer[], ports: IssuerPorts) {
+  /** Remote key sets are cached, and stay in use while their issuer is down and in a reload. */
+  constructor(issuers: readonly JwtIssuer[], ports: IssuerPorts, before?: JwtIssuers) {
     this.#clock = ports.clock
     this.#issuers = new Map(
-      issuers.map((entry) => [entry.issuer, { ...entry, find: keysOf(entry, ports) }]),
+      issuers.map((entry) => {
+        const known = before && before.#issuers.get(entry.issuer)
+        const find = known?.keys === entry.keys ? known.find : keysOf(entry, ports)
+        return [entry.issuer, { ...entry, find }]
+      }),
     )
+  }
+
+  /** Returns the settings of an issuer, if it is trusted. */
+  named(issuer: string): JwtIssuer | undefined {
+    return this.#issuers.get(issuer)
   }
 
   /**
@@ -79,7 +91,7 @@ export class JwtIssuers {
    * another audience. Throws `retry` if the issuer's keys cannot be fetched.
    */
   async verify(token: string): Promise<Principal | null> {
-    if (token.length > TOKEN_LENGTH_MAX) return null
+    if (token.length > JWT_LENGTH_MAX) return null
     try {
       const issuer = this.#issuers.get(decodeJwt(token).iss ?? '')
       if (issuer === undefined) return null
@@ -95,7 +107,7 @@ export class JwtIssuers {
       if ('problem' in result) return null
       return principalOf(issuer, result.claims)
     } catch (error) {
-      if (error instanceof OperatingError) throw error
+      if (error instanceof OperatingError || error instanceof ProblemError) throw error
       // decodeJwt throws for a malformed token.
       return null
     }
@@ -138,8 +150,12 @@ function principalOf(trusted: JwtIssuer, payload: JWTPayload): Principal | null 
   const { issuer, subjectClaim = 'sub', grantClaims, grantPrefix } = trusted
   const { [subjectClaim]: sub, exp = 0 } = payload
   const claims = grantClaims ?? GRANT_CLAIMS.filter((name) => name in payload).slice(0, 1)
+  const groups = rolesOf(payload, trusted.groupsClaim)
   if (typeof sub !== 'string' || sub === '') return null
+  if ('problem' in groups) throw unauthenticated(groups.problem)
   return {
+    ...groups,
+    issuer,
     name: `${sub} of ${issuer}`,
     user: userPrincipal(sub),
     mechanism: 'jwt',

@@ -48,6 +48,11 @@ export interface Principal {
   /** The stamp of the password, or of the API key, behind this credential. */
   readonly stamp?: string | null
   readonly keyStamp?: string
+  /** The issuer in the auth settings, or the key of the certificate, behind this credential. */
+  readonly issuer?: string
+  readonly certificateKey?: string
+  /** The roles that an identity provider has given. */
+  readonly roles?: readonly string[]
   /** Wall time at which the credential ends. */
   readonly expiresAtMs?: number | null
   /** Marks a token or link that names no valid user. A secured cluster refuses it. */

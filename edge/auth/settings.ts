@@ -70,6 +70,7 @@ const FILE_SCHEMA = z.strictObject({
           error: 'expected a string or a list of strings',
         }),
         subjectClaim: z.optional(name),
+        groupsClaim: z.optional(name),
         grantClaims: z.optional(z.array(name)),
         grantPrefix: z.optional(name),
         algorithm: z.enum(JWT_ALGORITHMS),
@@ -184,26 +185,43 @@ export interface GuardPorts extends IssuerPorts {
   readonly allowsAnonymous?: boolean
 }
 
+/** A guard whose settings can change. */
+export interface LiveGuard extends Guard {
+  readonly settings: AuthSettings
+  /** Puts other settings in force, also for the requests that are open. */
+  reload(settings: AuthSettings): void
+}
+
 /** Creates the guard that enforces the settings and the cluster's policy. */
-export function guardOf(settings: AuthSettings | null, ports: GuardPorts): Guard {
-  const { keys, issuers, streamSecret, quotas, origins, signOn } = settings ?? NO_AUTH
+export function guardOf(first: AuthSettings | null, ports: GuardPorts): LiveGuard {
   const { clock, cluster = null, allowsAnonymous = false } = ports
-  const auth = new Auth({
-    users: cluster ?? {},
-    allowsAnonymous,
-    keys: new ApiKeys(ports.crypto, keys),
-    issuers: new JwtIssuers(issuers, ports),
-    signers: streamSecret && {
-      tokens: new StreamTokens(streamSecret),
-      links: new Links(streamSecret, ports.clock),
-    },
-  })
-  return {
-    auth,
-    clock,
-    origins,
-    cluster,
-    signOn: signOn && { settings: signOn, fetch: ports.fetch },
-    quotas: quotas && new Quotas(ports.clock, quotas, ports.sharedQuotas),
+  let issuers: JwtIssuers | undefined
+  const partsOf = (settings: AuthSettings, before?: LiveGuard) => {
+    const { streamSecret: secret, quotas, origins, signOn } = settings
+    // An unchanged part keeps its state.
+    const same = (name: keyof AuthSettings): LiveGuard | undefined =>
+      JSON.stringify(before?.settings[name]) === JSON.stringify(settings[name]) ? before : undefined
+    issuers = new JwtIssuers(settings.issuers, ports, issuers)
+    const signers = secret && { tokens: new StreamTokens(secret), links: new Links(secret, clock) }
+    return {
+      settings,
+      origins,
+      auth: new Auth({
+        users: cluster ?? {},
+        allowsAnonymous,
+        keys: new ApiKeys(ports.crypto, settings.keys),
+        issuers,
+        signers: same('streamSecret')?.auth.signers ?? signers,
+      }),
+      signOn: same('signOn')?.signOn ?? (signOn && { settings: signOn, fetch: ports.fetch }),
+      quotas: same('quotas')?.quotas ?? (quotas && new Quotas(clock, quotas, ports.sharedQuotas)),
+    }
   }
+  const guard: LiveGuard = {
+    clock,
+    cluster,
+    ...partsOf(first ?? NO_AUTH),
+    reload: (settings) => void Object.assign(guard, partsOf(settings, guard)),
+  }
+  return guard
 }

@@ -5,6 +5,7 @@ import type { StoreSecrets } from '../../adapters/object-store/open-web.ts'
 import type { Keyring } from '../../src/encryption/keyring.ts'
 import type { ProgramTelemetry } from '../../src/platform/telemetry.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
+import type { AuthFile } from '../auth/auth-file.ts'
 import type { AuthSettings } from '../auth/settings.ts'
 import type { GatewayDeps } from '../gateway.ts'
 
@@ -43,6 +44,8 @@ export interface GatewayOptions {
   readonly metrics?: GatewayMetrics
   /** Null disables authentication, unless the gateway has credentials for a secured cluster. */
   readonly auth: AuthSettings | null
+  /** The source of `auth`. The gateway follows its changes. */
+  readonly authFile?: AuthFile | undefined
   /** Whether a gateway without `auth` also serves remote clients. */
   readonly open?: boolean
   /** URL of the Redis shared between gateways, or null to cache only in memory. */

@@ -9,6 +9,7 @@ import { serve, type HttpServer } from '../../src/platform/http-server.ts'
 import { tlsWarnings } from '../../src/platform/process/runtime.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { openParquet } from '../archive/parquet.ts'
+import { followAuthFile } from '../auth/auth-file.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
@@ -59,11 +60,14 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
     ...(options.discovery !== false && { discovery: { probesMax: 16, background } }),
     keyring: options.keyring ?? null,
     sharedBlocks: shared?.blocks ?? null,
-    sharedQuotas: auth?.quotas && shared ? shared.quotas(realm) : null,
+    sharedQuotas: auth && shared ? shared.quotas(realm) : null,
   })
   const limits = { bodyBytesMax: GATEWAY_LIMITS.bodyBytesMax }
   const unwatch = deps.topology?.watch()
+  const unfollow =
+    options.authFile && deps.guard && followAuthFile(options.authFile, deps.guard, log)
   const release = async (): Promise<void> => {
+    unfollow?.()
     unwatch?.()
     await deps.close()
     security.close()

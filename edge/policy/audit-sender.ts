@@ -35,7 +35,8 @@ export class AuditSender implements Audit {
     this.#deps = deps
   }
 
-  record(event: AuditEvent): void {
+  record({ identity: { roles: _, ...identity }, ...rest }: AuditEvent): void {
+    const event = { identity, ...rest }
     const { clock, background } = this.#deps
     const key = event.isChange === true ? String(this.#queue.size) : JSON.stringify(event)
     const queued = this.#queue.get(key)

@@ -5,8 +5,8 @@ import type { ZodMiniType } from 'zod/mini'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Compression } from '../../src/ports/compression.ts'
 import type { BrokerSecurity } from '../../src/security/gateway-policy.ts'
-import { admit, callerOf, listenerVia, type Guard, type GuardedRoute } from '../auth/guard.ts'
-import { guardOf, type AuthSettings, type GuardPorts } from '../auth/settings.ts'
+import { admit, callerOf, listenerVia, type GuardedRoute } from '../auth/guard.ts'
+import { guardOf, type AuthSettings, type GuardPorts, type LiveGuard } from '../auth/settings.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
@@ -19,7 +19,7 @@ const BODY_BYTES_MAX = 4 * 1024 * 1024
 /** The checks of a secured HTTP listener. */
 export interface BrokerGuard {
   /** Additions to the dependencies of the broker's gateway. */
-  readonly gateway: Pick<GatewayDeps, 'guard' | 'origins' | 'internalRoutes'>
+  readonly gateway: Pick<GatewayDeps, 'internalRoutes'> & { readonly guard: LiveGuard }
   /** Checks a request for one of the broker's own routes. Returns null if it is admitted. */
   readonly refusal: (context: Context, route: GuardedRoute) => Promise<Response | null>
 }
@@ -30,16 +30,15 @@ export function brokerGuard(
   auth: AuthSettings | null,
   ports: GuardPorts & { readonly compression: Compression },
 ): BrokerGuard {
-  const guard: Guard = {
-    ...guardOf(auth, { ...ports, cluster, allowsAnonymous: true }),
+  const guard = Object.assign(guardOf(auth, { ...ports, cluster, allowsAnonymous: true }), {
     gateways: {
       trusted: cluster.trustedGateways,
-      parse: (text) => parseAssertion(text) ?? throwMalformed(),
+      parse: (text: string) => parseAssertion(text) ?? throwMalformed(),
     },
-  }
+  })
   const internalRoutes = gatewayRoutes(cluster, ports.compression)
   return {
-    gateway: { guard, origins: guard.origins, internalRoutes },
+    gateway: { guard, internalRoutes },
     refusal: async (context, route) => {
       try {
         await admit(guard, context, route)

@@ -25,7 +25,7 @@ export interface LoginsDeps {
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly crypto: Pick<Crypto, 'sha256' | 'randomBytes'>
   /** How long a login lasts while no broker answers. */
-  readonly outageMsMax: number
+  readonly outageMsMax: () => number
 }
 
 /** Checks credentials at the brokers. */
@@ -56,7 +56,7 @@ export class Logins {
       login = await ask(brokers, { credentials, host })
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
-      if (cached !== undefined && ageMs < outageMsMax) return cached.login
+      if (cached !== undefined && ageMs < outageMsMax()) return cached.login
       throw new OperatingError('retry', 'No broker can check the credentials: try again', error)
     }
     this.#cache.delete(key)

@@ -34,6 +34,7 @@ const flag = z.boolean()
 const entityName = z.exactOptional(z.nullable(text))
 const grants = z.array(z.object({ action: z.enum(ACTIONS), topics: text }))
 const tokenId = z.exactOptional(text)
+const names = z.exactOptional(z.array(text))
 const ends = { stamp: z.nullable(text), expiresAtMs: z.nullable(z.number()) }
 
 /** The response of `policy`. */
@@ -62,6 +63,8 @@ export const POLICY: z.ZodMiniType<PolicyDocument> = z.object({
     }),
   ),
   stamps: z.array(text),
+  revoked: names,
+  reserved: names,
 })
 
 /** The request of `logins`. */
@@ -72,7 +75,7 @@ export const LOGIN_REQUEST: z.ZodMiniType<LoginRequest> = z.object({
 
 /** The response of `logins`. */
 export const LOGIN_RESULT: z.ZodMiniType<{ readonly login: Login | null }> = z.object({
-  login: z.nullable(z.object({ principal: text, mechanism: text, tokenId, ...ends })),
+  login: z.nullable(z.object({ principal: text, mechanism: text, tokenId, roles: names, ...ends })),
 })
 
 /** The request of `events`. */
@@ -102,6 +105,8 @@ const ASSERTION: z.ZodMiniType<Assertion> = z.object({
     user: text.check(z.startsWith('User:')),
     mechanism: text,
     tokenId,
+    roles: names,
+    certificateKey: z.exactOptional(text),
     grants: z.nullable(grants),
     scope: z.exactOptional(grants),
     stamp: z.exactOptional(ends.stamp),

@@ -2,7 +2,8 @@
 // bucket's snapshot is the second. The gateway serves nothing once neither has confirmed the copy
 // for STALE_MS. It never returns to older rules, or from a secured cluster to an open one.
 //
-// One request reloads a copy that is due, while the others keep using it.
+// One request reloads a copy that is due, while the others keep using it. After an idle period
+// they all wait, because the copy may lack a revocation.
 import { equalBytes } from '../../src/base/bytes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -31,7 +32,7 @@ export interface PolicyCacheDeps {
   readonly brokers: Pick<Brokers, 'send'> | null
   readonly bucket: { policy(call: Call): Promise<StoredPolicy> } | null
   /** The maximum age of a snapshot whose policy counts as current. */
-  readonly snapshotAgeMsMax: number
+  readonly snapshotAgeMsMax: () => number
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
   readonly audit: Audit
   readonly log: Telemetry['log']
@@ -52,6 +53,8 @@ export class PolicyCache {
   /** The monotonic start times of the last successful reload and of the last attempt. */
   #confirmedMs = -Infinity
   #attemptedMs = -Infinity
+  /** The end of the last attempt. */
+  #endedMs = -Infinity
   #pending: Promise<void> | null = null
   #isFailing = false
 
@@ -71,7 +74,8 @@ export class PolicyCache {
   refresh(call: Call = {}): Promise<void> | null {
     const { clock, isolated } = this.#deps
     const isDue = clock.monotonicMs() - this.#attemptedMs >= REFRESH_MS
-    const isUsable = this.#ageMs() < STALE_MS - REFRESH_MS
+    const wasIdle = this.#attemptedMs - this.#endedMs > 2 * REFRESH_MS
+    const isUsable = !wasIdle && this.#ageMs() < STALE_MS - REFRESH_MS
     if (this.#pending !== null) return isUsable ? null : this.#pending
     if (isolated) return isDue || !(isUsable || this.#isFailing) ? this.reload(call) : null
     if (!isDue) return null
@@ -99,6 +103,7 @@ export class PolicyCache {
       if (!this.#isFailing) log('error', 'cannot load the access rules', { error: error.message })
       this.#isFailing = true
     }
+    this.#endedMs = clock.monotonicMs()
   }
 
   /** Returns false if the bucket must stand in. It does not if a broker refuses this gateway. */
@@ -140,7 +145,7 @@ export class PolicyCache {
       }
       throw refused("No broker answers, and the bucket's snapshot has no access rules")
     }
-    if (clock.wallMs() - Math.max(madeMs, this.#knownAtMs) > snapshotAgeMsMax) {
+    if (clock.wallMs() - Math.max(madeMs, this.#knownAtMs) > snapshotAgeMsMax()) {
       throw refused(
         "The access rules in the bucket's snapshot are too old: start a broker, or raise " +
           'policyAgeSecondsMax in the auth settings',
@@ -175,10 +180,20 @@ export class PolicyCache {
       clock,
     })
     const stamps = new Set(document.stamps)
-    const { allowsAnonymous } = document
+    const revoked = new Set(document.revoked)
+    const isRevoked = (subject: string): boolean => revoked.has(subject)
+    const { allowsAnonymous, reserved = [] } = document
     const hasStamp = (stamp: string): boolean => stamps.has(stamp)
     this.#quotaSet = new Set(document.quotas)
-    const policy = { guard, audit, quotas: this.#quotas, allowsAnonymous, hasStamp }
+    const policy = {
+      guard,
+      audit,
+      quotas: this.#quotas,
+      allowsAnonymous,
+      hasStamp,
+      isRevoked,
+      reserved,
+    }
     this.#held = { policy, bytes, tag }
   }
 

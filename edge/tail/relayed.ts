@@ -2,6 +2,7 @@
 // previous one has been sent, so a slow client's backpressure reaches the broker.
 import type { Context } from 'hono'
 import type { SocketHandler } from '../../src/ports/web-socket.ts'
+import type { Caller } from '../auth/caller.ts'
 import { SOCKET_FRAMING, encode, eventOf } from './frames.ts'
 import { isSocketUpgrade, socketHandler, upgradeToSocket } from './socket.ts'
 import type { PushStream } from './stream.ts'
@@ -20,7 +21,7 @@ const relayEvents = (events: ReadableStream<Uint8Array>): SocketHandler =>
 
 /** Opens a stream of `events`. If the broker's connection fails, it ends as if it had expired. */
 export const relayOpener =
-  (events: ReadableStream<Uint8Array>): Opener =>
+  (events: ReadableStream<Uint8Array>, caller?: Caller): Opener =>
   (outlet, framing, closed) => {
     const reader = events.getReader()
     const messages = framing === SOCKET_FRAMING ? messagesOf(reader) : null
@@ -38,9 +39,9 @@ export const relayOpener =
     }
     const stream: PushStream = {
       sentMs: 0,
-      // The broker sends the heartbeats and checks the rights.
+      // The broker sends the heartbeats and checks the rights, but does not know this auth file.
       heartbeat: () => undefined,
-      review: () => undefined,
+      review: () => void caller?.confirm().catch(() => stream.finish()),
       pull: () => void sendNext().catch(() => stream.finish()),
       finish: () => {
         if (isOpen) outlet.close(problem)

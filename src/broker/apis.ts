@@ -12,6 +12,7 @@ import { alterClusterApi } from './handlers/1001-alter-cluster.ts'
 import { describeRolesApi } from './handlers/1002-describe-roles.ts'
 import { alterRolesApi } from './handlers/1003-alter-roles.ts'
 import { verifyReplicasApi } from './handlers/1004-verify-replicas.ts'
+import { alterAccessApi } from './handlers/1006-alter-access.ts'
 import { saslHandshakeApi } from './handlers/17-sasl-handshake.ts'
 import { apiVersionsApi } from './handlers/18-api-versions.ts'
 import { createTopicsApi } from './handlers/19-create-topics.ts'
@@ -107,6 +108,7 @@ const OWN_APIS: readonly Api[] = [
   alterClusterApi,
   describeRolesApi,
   alterRolesApi,
+  alterAccessApi,
   verifyReplicasApi,
 ]
 

@@ -52,6 +52,13 @@ export const services: Services = {
           keyring: await openKeyring(keyFile),
           environment: process.env,
           auth: file && parseAuthSettings(file.path, file.content),
+          ...(file && {
+            authFile: {
+              path: file.path,
+              read: () => readFile(file.path),
+              decode: (bytes) => readSettings(file.path, 'access', bytes),
+            },
+          }),
           log: (...line) => telemetry.log(...line),
           failed: (error, method, path) => {
             telemetry.log('error', 'http request failed', { method, path, error: String(error) })
@@ -136,11 +143,11 @@ async function prepareServer(): Promise<void> {
 async function readSettings(
   path: string,
   kind: 'broker' | 'access' = 'broker',
+  bytes?: Uint8Array,
 ): Promise<ParsedSettingsFile> {
   const { readSettingsFile } = await import('../config/settings-file.ts')
-  let bytes: Uint8Array
   try {
-    bytes = await readFile(path)
+    bytes ??= await readFile(path)
   } catch (cause) {
     const reason = reasonFor(cause)
     throw new OperatingError('absent', `Cannot read settings from ${path}: ${reason}`, cause)

@@ -1,6 +1,7 @@
 // The operations that any broker may request from the controller. Controller implements them on the
 // leader of the metadata log, and other brokers forward them. Arguments and results are plain data
 // that survives JSON. The functions in decide/ document the rules of each operation.
+import type { AccessChange } from '../ports/admin/security.ts'
 import type { BrokerRegistration, ProducerIdBlock } from './decide/brokers.ts'
 import type { ChangedConfigs, ConfigChange } from './decide/configs.ts'
 import type { EpochChange, EpochReference } from './decide/epochs.ts'
@@ -60,6 +61,7 @@ export interface ControllerApi {
     changes: readonly CredentialChange[],
     rules: CredentialRules,
   ): Promise<readonly Outcome[]>
+  alterAccess(change: AccessChange, rules: CredentialRules): Promise<null>
   seedCredentials(seeds: readonly SeedCredential[], decoyKey: string): Promise<readonly string[]>
   createToken(token: StoredToken): Promise<TokenOutcome>
   setTokenExpiry(change: ExpiryChange): Promise<TokenOutcome>
@@ -97,6 +99,7 @@ const METHODS: Readonly<Record<keyof ControllerApi, true>> = {
   ensureAuditTopic: true,
   alterQuotas: true,
   alterCredentials: true,
+  alterAccess: true,
   seedCredentials: true,
   createToken: true,
   setTokenExpiry: true,

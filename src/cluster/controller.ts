@@ -10,6 +10,7 @@ import { assert } from '../base/assert.ts'
 import { concatBytes } from '../base/bytes.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { KafkaError } from '../base/errors.ts'
+import type { AccessChange } from '../ports/admin/security.ts'
 import type { ControllerApi } from './controller-api.ts'
 import type { BrokerRegistration, ProducerIdBlock } from './decide/brokers.ts'
 import * as brokers from './decide/brokers.ts'
@@ -51,6 +52,7 @@ import { ensureAuditTopic } from './security/audit-topic.ts'
 import type { QuotaChange } from './security/quotas.ts'
 import { alterQuotas } from './security/quotas.ts'
 import type { CredentialRules, SeedCredential } from './security/credentials.ts'
+import { alterAccess } from './security/revocations.ts'
 import type { ExpiryChange, TokenOutcome } from './security/tokens.ts'
 import { alterCredentials, seedCredentials } from './security/credentials.ts'
 import { createToken, removeExpiredTokens, setTokenExpiry } from './security/tokens.ts'
@@ -312,6 +314,13 @@ export class Controller implements ControllerApi {
     rules: CredentialRules,
   ): Promise<readonly Outcome[]> {
     return this.#decideSecurity((image) => alterCredentials(image, changes, rules))
+  }
+
+  alterAccess(change: AccessChange, rules: CredentialRules): Promise<null> {
+    const { finalizesFeatures } = this.#policy.cluster()
+    return this.#decideSecurity((image) =>
+      alterAccess(image, change, { ...rules, finalizesFeatures }),
+    )
   }
 
   seedCredentials(seeds: readonly SeedCredential[], decoyKey: string): Promise<readonly string[]> {

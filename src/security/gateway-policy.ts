@@ -17,6 +17,10 @@ export const HTTP_LISTENER = 'HTTP'
 /** A secured cluster rewrites its snapshot at least this often, to show that it is current. */
 export const POLICY_HEARTBEAT_MS = 300_000
 
+/** The reason why a provider's token for a reserved principal is refused. */
+export const RESERVED_NAME =
+  'the token names a super user or a trusted gateway; set super.users.from.provider to allow that'
+
 /** The policy as it travels to gateways, in JSON. It contains no secrets. */
 export interface PolicyDocument {
   /** A gateway refuses a format that it does not know. */
@@ -29,6 +33,9 @@ export interface PolicyDocument {
   readonly quotas: readonly Quota[]
   /** The stamps of all passwords and delegation tokens. */
   readonly stamps: readonly string[]
+  /** See `Policy`. Older brokers send neither. */
+  readonly revoked?: readonly string[]
+  readonly reserved?: readonly string[]
 }
 
 /** The policy in force. */
@@ -39,6 +46,10 @@ export interface Policy {
   readonly allowsAnonymous: boolean
   /** Whether a password with this stamp still exists. */
   hasStamp(stamp: string): boolean
+  /** Whether a user's credentials without a stamp, or the certificates of a key, are refused. */
+  isRevoked(subject: string): boolean
+  /** The principals that an identity provider may not name. */
+  readonly reserved: readonly string[]
 }
 
 /** The credentials of a cluster user. */
@@ -52,6 +63,10 @@ export interface Login {
   readonly mechanism: string
   /** The delegation token that has logged in for its owner. */
   readonly tokenId?: string
+  /** See `Identity`. */
+  readonly roles?: readonly string[]
+  /** See `CertificateTerms`. */
+  readonly certificateKey?: string
   /** Null if the metadata does not hold the credential. */
   readonly stamp: string | null
   /** Wall time, or null if the credential does not expire. */

@@ -13,7 +13,12 @@ export interface Identity {
   readonly mechanism: string
   /** The delegation token that the client authenticated with, or null. */
   readonly tokenId: string | null
+  /** The roles that an identity provider has given, without `Role:`. */
+  readonly roles?: readonly string[]
 }
+
+/** Precedes the SHA-256 of a certificate's public key, in hexadecimal, where it is revoked. */
+export const KEY_PREFIX = 'Key:'
 
 /** The principal of clients on a listener without authentication. */
 export const ANONYMOUS = 'User:ANONYMOUS'

@@ -1,6 +1,7 @@
 // Stratalog's own APIs on the Kafka listener. The `cluster` commands use them where Kafka has no
 // API. They have Kafka's framing and headers, and keys far above Kafka's. ApiVersions omits them,
 // because some clients fail on unknown keys. Add new fields as tagged fields.
+import { alterAccessRequest, alterAccessResponse } from './access.ts'
 import { diagnosticsFields, type Diagnostics } from './diagnostics.ts'
 import { linksRequest, linksResponse } from './links.ts'
 import {
@@ -64,12 +65,14 @@ export interface OverdueReport {
   readonly examples: readonly string[]
 }
 
-/** A broker's problems with its stores and its producers. Older brokers send none. */
+/** A broker's problems with its stores, producers and settings. Older brokers send none. */
 export interface Notices {
   /** The stores that the broker cannot use. */
   readonly stores: readonly { readonly name: string; readonly reason: string }[]
   /** The producers that their requests in flight hold back. `text` is a clause that names one. */
   readonly producers: readonly { readonly text: string; readonly advice: string }[]
+  /** Clauses on the security settings in which this broker is weaker than another. */
+  readonly weaknesses?: readonly string[]
 }
 
 /** The effective replication settings of a topic. */
@@ -222,6 +225,7 @@ const texts = (...names: string[]): Field[] => names.map((name) => [name, 'strin
 export const noticeFields: readonly Field[] = [
   ['stores', '[]struct', { fields: texts('name', 'reason') }],
   ['producers', '[]struct', { fields: texts('text', 'advice') }],
+  ['weaknesses', '[]string', { tag: 0 }],
 ]
 const topicFields: readonly Field[] = [
   ['topicId', 'uuid'],
@@ -329,4 +333,5 @@ export const ownMessages: readonly (readonly [string, Schema<unknown>, Schema<un
   ['AlterRoles', alterRolesRequest, alterRolesResponse],
   ['VerifyReplicas', verifyReplicasRequest, verifyReplicasResponse],
   ['Links', linksRequest, linksResponse],
+  ['AlterAccess', alterAccessRequest, alterAccessResponse],
 ]

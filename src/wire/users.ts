@@ -16,12 +16,16 @@ import type { Schema } from './schema.ts'
 /** The values of `condition`. */
 export const UserCondition = { NONE: 0, ABSENT: 1, PRESENT: 2 } as const
 
-/** The request. Its condition holds for each user. */
+/** The request. Its condition holds for each user. With `keepsAccess`, a deletion revokes none. */
 export const alterUsersRequest: Schema<
-  AlterUserScramCredentialsRequest & { readonly condition: number }
+  AlterUserScramCredentialsRequest & { readonly condition: number; readonly keepsAccess: boolean }
 > = {
   ...(plain as Schema<never>),
-  fields: [...plain.fields, ['condition', 'int8', { tag: 10_000 }]],
+  fields: [
+    ...plain.fields,
+    ['condition', 'int8', { tag: 10_000 }],
+    ['keepsAccess', 'bool', { tag: 10_001 }],
+  ],
 }
 
 /** The response, which is Kafka's. */
@@ -29,16 +33,33 @@ export const alterUsersResponse: typeof response = response
 
 /** The request for a description. */
 export const describeUsersRequest: Schema<
-  DescribeUserScramCredentialsRequest & { readonly withStamps: boolean }
+  DescribeUserScramCredentialsRequest & {
+    readonly withStamps: boolean
+    readonly withRevoked: boolean
+  }
 > = {
   ...(describeUserScramCredentialsRequest as Schema<never>),
-  fields: [...describeUserScramCredentialsRequest.fields, ['withStamps', 'bool', { tag: 10_000 }]],
+  fields: [
+    ...describeUserScramCredentialsRequest.fields,
+    ['withStamps', 'bool', { tag: 10_000 }],
+    ['withRevoked', 'bool', { tag: 10_001 }],
+  ],
 }
 
-/** The description. On request it has a stamp for each result, which changes with a credential. */
+/**
+ * The description. On request it has a stamp for each result, which changes with a credential, and
+ * the revoked users and keys.
+ */
 export const describeUsersResponse: Schema<
-  DescribeUserScramCredentialsResponse & { readonly stamps: readonly number[] }
+  DescribeUserScramCredentialsResponse & {
+    readonly stamps: readonly number[]
+    readonly revoked: readonly string[]
+  }
 > = {
   ...(describeUserScramCredentialsResponse as Schema<never>),
-  fields: [...describeUserScramCredentialsResponse.fields, ['stamps', '[]int32', { tag: 10_000 }]],
+  fields: [
+    ...describeUserScramCredentialsResponse.fields,
+    ['stamps', '[]int32', { tag: 10_000 }],
+    ['revoked', '[]string', { tag: 10_001 }],
+  ],
 }

@@ -96,8 +96,8 @@ export function Users(): JSX.Element {
           }
         >
           <p>
-            The password stops working. Open Kafka connections, delegation tokens and certificates
-            do not. ACLs and roles stay, and apply to a new user of this name.
+            All access of the user ends now, also with open connections, tokens and certificates.
+            ACLs and roles stay, and apply to a new user of this name.
           </p>
         </ConfirmDialog>
       )}

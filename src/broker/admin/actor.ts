@@ -6,6 +6,7 @@ import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
+import { guardedBroker } from '../../cluster/security/policies.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
@@ -76,6 +77,14 @@ export function demand(
 ): void {
   const denial = access.denial(operation, type, name)
   if (denial !== null) throw new KafkaError(denial.errorCode, denial.errorMessage)
+}
+
+/** Throws if this broker lacks an authorizer that another has. It would hand out logins there. */
+export function demandGuarded({ access, image }: Actor<'image'>): void {
+  const id = access.isEnabled ? undefined : guardedBroker(image())
+  if (id === undefined) return
+  const text = `This broker lacks authorizer.class.name. Send the request to broker ${id}.`
+  throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, text)
 }
 
 /** Returns the result of a refused resource, or null if there is no denial. */

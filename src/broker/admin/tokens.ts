@@ -3,13 +3,14 @@
 // so the right to describe a token is the right to use it.
 import { ErrorCode, errorName } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
+import { managersOf } from '../../cluster/security/revoked.ts'
 import type { StoredToken } from '../../cluster/security/security-records.ts'
-import { managersOf, type TokenOutcome } from '../../cluster/security/tokens.ts'
+import type { TokenOutcome } from '../../cluster/security/tokens.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Rights } from '../../security/acl/guard.ts'
 import { principalName } from '../../security/identity.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
-import { record, type Actor } from './actor.ts'
+import { demandGuarded, record, type Actor } from './actor.ts'
 
 /** A principal in two parts. Only the type `User` is valid. */
 export interface NamedPrincipal {
@@ -70,6 +71,7 @@ export class TokenAdmin {
     const { access, authentication, image } = this.#actor
     const code = authentication.tokens.refusal(access.identity)
     if (code !== null) throw tokenError(code)
+    demandGuarded(this.#actor)
     const wanted = new Set(managers?.map(textOf))
     const visible = [...image().security.tokens.values()].filter((token) => {
       const own = managersOf(token)
@@ -89,12 +91,15 @@ export class TokenAdmin {
     const { tokens } = this.#actor.authentication
     const requester = access.identity.principal
     const principals = { owner: textOf(owner), requester, renewers: renewers.map(textOf) }
+    if (principals.owner !== requester) demandGuarded(this.#actor)
     const ownerError = (): number | null =>
       access.denial(Operation.CREATE_TOKENS, ResourceType.USER, principals.owner)?.errorCode ??
       principalsError([owner])
+    // A token would shed the provider's roles, and with them their denies.
+    const ownError = access.identity.roles ? ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED : null
     const token =
       tokens.refusal(access.identity) ??
-      (principals.owner === requester ? null : ownerError()) ??
+      (principals.owner === requester ? ownError : ownerError()) ??
       (renewers.length > RENEWERS_MAX ? ErrorCode.INVALID_REQUEST : null) ??
       principalsError(renewers) ??
       (await tokens.create(principals, lifetimeMs))

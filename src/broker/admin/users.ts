@@ -1,11 +1,14 @@
 // Manages the SCRAM credentials of users (KIP-554). It never returns salts or keys. As in Kafka, a
-// request may name each user only once, even for different mechanisms.
+// request may name each user only once, even for different mechanisms. It also revokes access.
 import { must } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
-import { alterCredentials } from '../../cluster/security/credentials.ts'
+import { alterCredentials, type CredentialRules } from '../../cluster/security/credentials.ts'
+import { revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
+import type { AccessChange, Reach } from '../../ports/admin/security.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import {
@@ -16,7 +19,7 @@ import {
 } from '../../security/sasl/scram.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
 import { encodeCredential } from '../security/users.ts'
-import { demand, record, resultsOf, takeBy, type Actor } from './actor.ts'
+import { attempt, demand, demandGuarded, record, resultsOf, takeBy, type Actor } from './actor.ts'
 
 /** A user's credential for one mechanism, which is given by its code. */
 export interface CredentialName {
@@ -119,9 +122,9 @@ export class UserAdmin {
   async alter(
     set: readonly NewCredential[],
     deleted: readonly CredentialName[],
-    mustExist?: boolean,
+    options: Pick<CredentialRules, 'mustExist' | 'keepsAccess'> = {},
   ): Promise<UserOutcome[]> {
-    demand(this.#actor, Operation.ALTER)
+    this.#demandAlter()
     const { authentication, controller } = this.#actor
     // New credentials come first, so that one request can replace the last super user.
     const items = [...set, ...deleted]
@@ -135,7 +138,7 @@ export class UserAdmin {
       if ('code' in checked) outcomes.set(item.name, checked)
       else changes.push(checked)
     }
-    const rules = { ...authentication.credentialRules(), mustExist }
+    const rules = { ...authentication.credentialRules(), ...options }
     const decided = await resultsOf(controller.alterCredentials(changes, rules), changes)
     for (const [at, { user }] of changes.entries())
       outcomes.set(user, must(decided[at], 'Each change has an outcome'))
@@ -163,7 +166,7 @@ export class UserAdmin {
     set: readonly Omit<NewCredential, 'name'>[],
     mustExist?: boolean,
   ): Promise<Outcome> {
-    demand(this.#actor, Operation.ALTER)
+    this.#demandAlter()
     const { authentication, controller, image } = this.#actor
     const stored = image().security.credentials.get(name)
     const deleted = SCRAM_MECHANISMS.filter(
@@ -186,5 +189,31 @@ export class UserAdmin {
     }
     await record(this.#actor, () => [[`User:${name}`, outcome.code, content]])
     return { code: outcome.code, message: outcome.message }
+  }
+
+  /** Lists the revoked users and keys. Needs Describe on the cluster. */
+  revoked(): string[] {
+    demand(this.#actor, Operation.DESCRIBE)
+    return revokedSubjects(this.#actor.image().security)
+  }
+
+  /** Ends or restores the access of a user or a key. Needs Alter on the cluster. */
+  async alterAccess(change: AccessChange): Promise<Reach> {
+    this.#demandAlter()
+    const { access, authentication, controller } = this.#actor
+    const { action, subject } = change
+    if (action === 'revoke' && subject === access.identity.principal) {
+      const text = 'You cannot revoke yourself. Log in as another administrator.'
+      throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
+    }
+    const work = controller.alterAccess(change, authentication.credentialRules())
+    await attempt(this.#actor, work, subject, action)
+    await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])
+    return authentication.sessions.reach()
+  }
+
+  #demandAlter(): void {
+    demand(this.#actor, Operation.ALTER)
+    demandGuarded(this.#actor)
   }
 }

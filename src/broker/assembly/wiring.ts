@@ -2,6 +2,8 @@
 // is the order of the start. To add a service, put it into a `with` chain after all that it uses.
 import type { ClusterImage } from '../../cluster/image.ts'
 import { PRODUCER_ID_FLOOR } from '../../cluster/links/state.ts'
+import { weaknessesOf } from '../../cluster/security/policies.ts'
+import { brokerPolicy } from '../../config/security/authorization.ts'
 import type { AdminRoutes } from '../../ports/admin/routes.ts'
 import type { Address } from '../../ports/network.ts'
 import type { Upstream } from '../../ports/upstream.ts'
@@ -41,6 +43,7 @@ import { TopicCreator } from '../metadata/topic-creator.ts'
 import { leaderLookup } from '../partitions/leader-lookup.ts'
 import { Maintenance } from '../partitions/maintenance.ts'
 import { Scrubber } from '../scrub/scrubber.ts'
+import { joinPolicy } from '../security/authorization.ts'
 import { createSecurity, type Security } from '../security/security.ts'
 import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
@@ -166,8 +169,13 @@ export async function wire(
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const stuck = (): OverdueReport | null => tables.stuck()
+  const policy = brokerPolicy(settings.read)
   const notices = (): Notices | null =>
-    noticesOf(tiering?.tier.stores ?? [], partitions.diskless?.loaded()?.slowProducers() ?? [])
+    noticesOf(
+      tiering?.tier.stores ?? [],
+      partitions.diskless?.loaded()?.slowProducers() ?? [],
+      weaknessesOf(image(), peers.selfId, policy),
+    )
   const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck, notices })
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const failovers = watchFailovers(clock, member)
@@ -244,6 +252,7 @@ export async function wire(
     settings.broker,
     options.hostName,
   )
+  await joinPolicy(core)
   await member.register({
     endpoints,
     rack: settings.broker.rack,
@@ -251,6 +260,8 @@ export async function wire(
     http: options.http ?? null,
     predecessors: partitions.incarnations,
   })
+  // The founders of a cluster know each other's settings only now.
+  await joinPolicy(core)
   watchAddresses(member, settings, telemetry)
   await services.start()
   listener.serve()

@@ -10,12 +10,13 @@ export const describeUserScramCredentialsApi: Api = defineAdminApi({
   maxVersion: 0,
   request: describeUsersRequest,
   response: describeUsersResponse,
-  handle: (admin, { users, withStamps }) => {
+  handle: (admin, { users, withStamps, withRevoked }) => {
     const found = admin.users.describe(users?.map(({ name }) => name))
     return {
       errorMessage: null,
       results: found.map((one) => ({ ...coded(one), credentialInfos: one.credentials ?? [] })),
       stamps: withStamps ? found.map(({ stamp = 0 }) => stamp) : [],
+      revoked: withRevoked ? admin.users.revoked() : [],
     }
   },
   failure: ({ users }, error) => ({

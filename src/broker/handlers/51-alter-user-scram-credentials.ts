@@ -9,10 +9,11 @@ export const alterUserScramCredentialsApi: Api = defineAdminApi({
   maxVersion: 0,
   request: alterUsersRequest,
   response: alterUsersResponse,
-  async handle(admin, { deletions, upsertions, condition }) {
+  async handle(admin, { deletions, upsertions, condition, keepsAccess }) {
     const mustExist =
       condition === UserCondition.NONE ? undefined : condition === UserCondition.PRESENT
-    return { results: (await admin.users.alter(upsertions, deletions, mustExist)).map(coded) }
+    const results = await admin.users.alter(upsertions, deletions, { mustExist, keepsAccess })
+    return { results: results.map(coded) }
   },
   failure({ deletions, upsertions }, error) {
     const users = new Set([...deletions, ...upsertions].map(({ name }) => name))

@@ -44,11 +44,13 @@ export function diskReport({ full, damage }: LogStore): DiskReport {
 export function noticesOf(
   buckets: readonly ClaimedStore[],
   producers: Notices['producers'],
+  weaknesses: readonly string[],
 ): Notices | null {
   const stores = buckets.flatMap(({ name, fault }) =>
     fault === null ? [] : { name, reason: fault },
   )
-  return stores.length + producers.length === 0 ? null : { stores, producers }
+  const notices = { stores, producers, weaknesses }
+  return Object.values(notices).some((list) => list.length > 0) ? notices : null
 }
 
 /** The replication settings of all topics. */

@@ -55,6 +55,8 @@ export interface ListenerPolicy {
   readonly transport: Pick<Network, 'listen'>
   /** Returns null to reject the connection. */
   admit(connection: Connection): Admission | null
+  /** Whether the login of an open connection has ended. It reports the reason. */
+  hasEnded(identity: Identity): boolean
   rejected(from: Identity, why: Rejection): void
 }
 
@@ -130,6 +132,8 @@ export interface ConnectionHost {
   saslEnded(connection: RequestSource): void
   /** Called before a connection closes because of the listener's security protocol. */
   rejected(identity: Identity, why: Rejection): void
+  /** Called for a request that runs despite a throttle, because its connection has closed. */
+  evadedQuota(identity: Identity): void
   /** Called when a connection fails. `expected` means that the client caused the error. */
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void
 }

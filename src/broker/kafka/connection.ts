@@ -30,6 +30,8 @@ import { QuotaMeter } from './quota-meter.ts'
 const PRODUCE = produceApi.key
 const FETCH = fetchApi.key
 const API_VERSIONS = 18
+/** AlterUserScramCredentials and AlterAccess can end the login that has sent them. */
+const REVOKING_APIS: readonly number[] = [51, 1006]
 /** The first two bytes of a TLS handshake. As a frame length they exceed 350 MiB. */
 const TLS_HANDSHAKE = 0x1603
 /** Bytes of a request header up to and including the client id's length. */
@@ -73,6 +75,9 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
   #waitingForLog = false
   /** An asynchronous request is blocking later requests. */
   #muted = false
+  /** The API of the last request other than Produce. */
+  #apiKey = -1
+  isRevoked = false
   #closed = false
   #closing: AbortController | null = null
   /** The function of `afterResponse`, until its response has a slot. */
@@ -236,6 +241,12 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
     this.#connection.destroy()
   }
 
+  /** Runs no further request, and closes. Only a request that may be the cause gets its answer. */
+  revoke(): void {
+    this.isRevoked = this.#ending = true
+    if (!this.#muted || !REVOKING_APIS.includes(this.#apiKey)) this.destroy()
+  }
+
   /** Schedules a flush of completed responses at the end of this turn. */
   responseReady(): void {
     if (this.#flushing || this.#closed || !this.responses.ready) return
@@ -371,8 +382,10 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
     const { quotas, clock } = this.#host
     const isMetered = quotas.isActive && !this.awaitsSasl
     this.meter = isMetered ? (this.meter ?? new QuotaMeter(quotas, clock, this)) : null
-    if (this.meter?.begin(apiKey, bytes.subarray(at, end)) === false && !this.#closed)
-      return 'later'
+    if (this.meter?.begin(apiKey, bytes.subarray(at, end)) === false) {
+      if (!this.#closed) return 'later'
+      this.#host.evadedQuota(this.#identity)
+    }
     if (apiKey !== PRODUCE) this.#request(bytes, at, end)
     else if (!this.#produce(bytes, at, end)) return 'later'
     this.meter?.end()
@@ -440,6 +453,7 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
     reader.elementsLeft = DECODED_ELEMENTS_MAX
     const header = readRequestHeader(reader, this.#clientIds)
     const { apiKey, apiVersion, correlationId, clientId } = header
+    this.#apiKey = apiKey
     const context: RequestContext = {
       apiKey,
       version: apiVersion,

@@ -5,6 +5,7 @@
 import { must } from '../../base/assert.ts'
 import { FairSet } from '../../base/collections/fair-set.ts'
 import { OperatingError } from '../../base/errors.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import { sleep } from '../../flow/backoff.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -21,6 +22,7 @@ import { produceApi } from './produce-path.ts'
 import { UnservedLog } from './unserved-log.ts'
 
 const SWEEP_MS = 1000
+const EVASION_LOG_MS = 60_000
 /** Time allowed for sending the last responses at shutdown. */
 const DRAIN_MS = 2000
 
@@ -75,6 +77,7 @@ export class KafkaListener implements ConnectionHost {
   readonly #awaitingSasl = new FairSet<KafkaConnection>()
   readonly #awaitingOverTls = new FairSet<KafkaConnection>()
   #nextId = 1
+  #evasionLoggedMs = -Infinity
   #cancelSweep: Cancel = () => undefined
   #closing = false
   readonly #failures: { value: number }
@@ -166,6 +169,7 @@ export class KafkaListener implements ConnectionHost {
   serve(): void {
     const early = this.#early?.values() ?? []
     this.#early = null
+    this.#endRevoked()
     for (const connection of early) connection.resume()
   }
 
@@ -252,6 +256,13 @@ export class KafkaListener implements ConnectionHost {
     this.#policies.get(from.listener)?.rejected(from, why)
   }
 
+  evadedQuota({ principal, host }: Identity): void {
+    if (this.coarseNowMs < this.#evasionLoggedMs + EVASION_LOG_MS) return
+    this.#evasionLoggedMs = this.coarseNowMs
+    const advice = 'set a connection_creation_rate for its address, or revoke it'
+    this.#telemetry.log('warn', 'a client evades its quota', { principal, host, advice })
+  }
+
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void {
     this.#failures.value++
     this.#unserved.note(this.#telemetry, connection.peer, error)
@@ -262,7 +273,20 @@ export class KafkaListener implements ConnectionHost {
     })
   }
 
+  onMetadata({ before, image }: ImageDelta): void {
+    if (image.security !== before.security) this.#endRevoked()
+  }
+
+  #endRevoked(): void {
+    for (const connection of this.#connections.values()) {
+      const { identity, isRevoked } = connection
+      if (isRevoked || this.#policies.get(identity.listener)?.hasEnded(identity))
+        connection.revoke()
+    }
+  }
+
   #sweep(): void {
+    this.#endRevoked()
     this.coarseNowMs = this.clock.monotonicMs()
     const { idleMaxMs } = this.#acceptLimits
     for (const connection of this.#connections.values()) {

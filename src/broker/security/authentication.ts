@@ -5,7 +5,9 @@ import { must } from '../../base/assert.ts'
 import { hex } from '../../base/bytes.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { CredentialRules } from '../../cluster/security/credentials.ts'
+import { isRevoked } from '../../cluster/security/revoked.ts'
 import { accessPolicy } from '../../config/security/authorization.ts'
+import { reservedPrincipals } from '../../config/security/http.ts'
 import { jaasUsers } from '../../config/security/jaas.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
 import { JWKS_URL, hasBearerIssuer } from '../../config/security/sasl.ts'
@@ -15,7 +17,8 @@ import { Rounds } from '../../log/retention/rounds.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
-import { principalName } from '../../security/identity.ts'
+import { RESERVED_NAME } from '../../security/gateway-policy.ts'
+import { principalName, userPrincipal } from '../../security/identity.ts'
 import type {
   Authenticator,
   Exchange,
@@ -37,6 +40,7 @@ import { SaslSession } from '../../security/sasl/session.ts'
 import type { BrokerPorts } from '../options.ts'
 import { DelegationTokens } from './delegation-tokens.ts'
 import { applyInitialCredentials, newDecoyKey } from './initial-users.ts'
+import { Sessions, USER_REVOKED } from './sessions.ts'
 import { Users } from './users.ts'
 
 const NONCE_BYTES = 18
@@ -47,7 +51,7 @@ export interface AuthenticationDeps extends Pick<
   BrokerPorts,
   'clock' | 'crypto' | 'hashing' | 'telemetry' | 'readUrl'
 > {
-  readonly member: Pick<ClusterMember, 'image' | 'controller' | 'isController'>
+  readonly member: Pick<ClusterMember, 'image' | 'controller' | 'isController' | 'peers'>
   readonly settings: SettingReader
   readonly audit: Audit
   readonly background: (name: string, work: Promise<void>) => void
@@ -57,9 +61,11 @@ export interface AuthenticationDeps extends Pick<
 export class Authentication implements Authenticator {
   readonly hashing: Hashing
   readonly tokens: DelegationTokens
+  readonly sessions: Sessions
   readonly #deps: AuthenticationDeps
   readonly #users: Users
   readonly #log: LoginLog
+  readonly #reserved: readonly string[]
   readonly #queue = new DerivationQueue()
   readonly #abort = new AbortController()
   /** These maps are keyed by listener name. */
@@ -76,6 +82,8 @@ export class Authentication implements Authenticator {
     this.hashing = deps.hashing
     this.#users = new Users(shared)
     this.tokens = new DelegationTokens({ ...shared, controller: member.controller })
+    this.sessions = new Sessions(member, deps.clock)
+    this.#reserved = reservedPrincipals(deps.settings)
     this.#log = new LoginLog(deps)
     for (const { name, usesSasl } of listenerSecurity(deps.settings)) {
       if (!usesSasl) continue
@@ -155,7 +163,10 @@ export class Authentication implements Authenticator {
       mechanisms: new Map(enabled.map((name) => [name, (from) => this.#exchange(name, from)])),
       lifetimeMsMax: (mechanism) =>
         settings.forListener(listener, mechanism).number('connections.max.reauth.ms') || Infinity,
-      accepted: (...event) => this.#log.accepted(...event),
+      accepted: (identity, isReauthentication) => {
+        this.sessions.begin(identity)
+        this.#log.accepted(identity, isReauthentication)
+      },
       rejected: (...event) => this.#reject(...event),
     }
   }
@@ -165,9 +176,10 @@ export class Authentication implements Authenticator {
     if (name === 'OAUTHBEARER') return bearerExchange((token) => this.#checkBearer(token, from))
     if (name === 'PLAIN') {
       const own = must(this.#listed.get(from.listener), 'The listener uses SASL')
-      return plainExchange((user, password) =>
-        own.check(user, password, () => this.#users.checkPassword(user, password, from.host)),
-      )
+      return plainExchange((user, password) => {
+        const stored = (): Promise<Verdict> => this.#users.checkPassword(user, password, from.host)
+        return this.#isRevoked(userPrincipal(user)) ? stored() : own.check(user, password, stored)
+      })
     }
     const mechanism = must(scramMechanism(name), 'The settings list only known mechanisms')
     return scramExchange({
@@ -193,8 +205,9 @@ export class Authentication implements Authenticator {
       await this.#reject(from, mechanism, verdict, startMs)
       return null
     }
-    const { principal, tokenId, expiresAtMs } = verdict
-    return { host: from.host, listener: from.listener, principal, mechanism, tokenId, expiresAtMs }
+    const { principal, tokenId, roles, expiresAtMs } = verdict
+    const { host, listener } = from
+    return { host, listener, principal, mechanism, tokenId, expiresAtMs, ...(roles && { roles }) }
   }
 
   /** The delay includes the check, so it hides differences down to the timer's resolution. */
@@ -215,7 +228,16 @@ export class Authentication implements Authenticator {
   async #checkBearer(token: string, { listener }: Origin): Promise<Verdict> {
     const issuer = await this.#issuer(listener)
     const remedy = `set ${JWKS_URL} and the expected issuer and audience`
-    return issuer?.check(token) ?? rejected(`no token issuer is trusted; ${remedy}`)
+    if (issuer === null) return rejected(`no token issuer is trusted; ${remedy}`)
+    const verdict = await issuer.check(token)
+    if (verdict.kind === 'rejected') return verdict
+    const { principal } = verdict
+    if (this.#reserved.includes(principal)) return rejected(RESERVED_NAME, principal)
+    return this.#isRevoked(principal) ? rejected(USER_REVOKED, principal) : verdict
+  }
+
+  #isRevoked(principal: string): boolean {
+    return isRevoked(this.#deps.member.image().security, principal)
   }
 
   #issuer(listener: string): Promise<BearerTokens | null> {
@@ -234,6 +256,7 @@ export class Authentication implements Authenticator {
       audiences: settings.list('sasl.oauthbearer.expected.audience'),
       clockSkewSeconds: settings.number('sasl.oauthbearer.clock.skew.seconds'),
       subjectClaim: settings.text('sasl.oauthbearer.sub.claim.name') ?? '',
+      groupsClaim: settings.text('sasl.oauthbearer.groups.claim.name') ?? '',
     }
     return new BearerTokens(rules, {
       clock,

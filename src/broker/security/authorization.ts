@@ -1,12 +1,20 @@
 // Connects the authorizer to a broker's settings and metadata. It warns at startup if the
-// settings give every user all rights, or give no user the right to administer.
+// settings give every user all rights, or give no user the right to administer. It refuses
+// settings that are weaker than the cluster's.
+import { OperatingError } from '../../base/errors.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { hasAdministrator } from '../../cluster/security/lockout.ts'
-import { administrationRules } from '../../config/security/authorization.ts'
+import { POLICY_PROPERTY, declarePolicy } from '../../cluster/security/policies.ts'
+import { administrationRules, brokerPolicy } from '../../config/security/authorization.ts'
 import type { Settings } from '../../config/settings.ts'
+import { withRetries } from '../../flow/backoff.ts'
 import { Authorizer } from '../../security/acl/authorizer.ts'
 import type { GuardDeps } from '../../security/acl/guard.ts'
 import { Guard } from '../../security/acl/guard.ts'
+import type { Core } from '../assembly/core.ts'
+import { updateProperty } from '../tier/membership.ts'
+
+const BACKOFF = { firstMs: 100, waitMsMax: 1000, attemptsMax: 20, deadlineMs: Infinity }
 
 /** Dependencies of a broker's guard. */
 export interface AuthorizationDeps extends Omit<GuardDeps, 'authorizer'> {
@@ -28,4 +36,23 @@ export function brokerGuard({ settings, image, ...deps }: AuthorizationDeps): Gu
   }
   const authorizer = new Authorizer(rules.policy, () => image().security)
   return new Guard({ ...deps, authorizer })
+}
+
+/** Records this broker's settings in the metadata. Throws `refused` if they are too weak. */
+export async function joinPolicy({ ports, member, settings, options }: Core): Promise<void> {
+  const own = { id: settings.broker.nodeId, ...brokerPolicy(settings.read) }
+  const { clock, crypto } = ports
+  const { signal } = options
+  let refusal = null as string | null
+  await withRetries(
+    { clock, random: () => crypto.random(), ...(signal && { signal }) },
+    BACKOFF,
+    () =>
+      updateProperty(member, POLICY_PROPERTY, (text) => {
+        const next = declarePolicy(member.image(), text, own)
+        refusal = next.refusal
+        return next.text
+      }),
+  )
+  if (refusal !== null) throw new OperatingError('refused', `Cannot start: ${refusal}`)
 }

@@ -2,9 +2,10 @@
 // the policy that standalone gateways enforce.
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { isRevoked, revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
 import type { StoredToken } from '../../cluster/security/security-records.ts'
-import { httpAccess, type HttpAccess } from '../../config/security/http.ts'
+import { httpAccess, reservedPrincipals, type HttpAccess } from '../../config/security/http.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Guard } from '../../security/acl/guard.ts'
@@ -50,7 +51,7 @@ const tokenStamp = ({ tokenId, expiryMs }: Pick<StoredToken, 'tokenId' | 'expiry
 /** Returns null if the broker has neither authentication nor ACLs. */
 export function httpSecurity(read: SettingReader, deps: HttpSecurityDeps): BrokerSecurity | null {
   const access = httpAccess(read)
-  return access && new HttpSecurity(access, read.forListener(HTTP_LISTENER), deps)
+  return access && new HttpSecurity(access, read, deps)
 }
 
 class HttpSecurity implements BrokerSecurity {
@@ -70,7 +71,7 @@ class HttpSecurity implements BrokerSecurity {
   constructor(access: HttpAccess, read: SettingReader, deps: HttpSecurityDeps) {
     this.trustedGateways = access.trustedGateways
     this.#access = access
-    this.#read = read
+    this.#read = read.forListener(HTTP_LISTENER)
     this.#deps = deps
     this.#policy = {
       guard: deps.guard,
@@ -78,6 +79,8 @@ class HttpSecurity implements BrokerSecurity {
       quotas: deps.quotas,
       allowsAnonymous: access.allowsAnonymous,
       hasStamp: (stamp) => this.#currentStamps().all.has(stamp) || this.#hasTokenStamp(stamp),
+      isRevoked: (subject) => isRevoked(deps.member.image().security, subject),
+      reserved: reservedPrincipals(read),
     }
   }
 
@@ -99,8 +102,8 @@ class HttpSecurity implements BrokerSecurity {
     if ('token' in credentials) {
       const identity = await authentication.bearer(credentials.token, from)
       if (identity === null) return null
-      const { principal, mechanism, expiresAtMs } = identity
-      return { principal, mechanism, expiresAtMs, stamp: null }
+      const { principal, mechanism, roles, expiresAtMs } = identity
+      return { principal, mechanism, expiresAtMs, stamp: null, ...(roles && { roles }) }
     }
     if (!this.#access.acceptsPasswords) {
       const event = { identity: anonymousIdentity(from), action: 'Authenticate', resource: null }
@@ -124,10 +127,11 @@ class HttpSecurity implements BrokerSecurity {
 
   certificate(der: Uint8Array): Login | null {
     this.#mapper ??= principalMapper(this.#read.text('ssl.principal.mapping.rules') ?? '')
-    const identity = certificateIdentity(der, this.#mapper, { listener: HTTP_LISTENER, host: '' })
+    const from = { listener: HTTP_LISTENER, host: '' }
+    const identity = certificateIdentity(der, this.#mapper, from, this.#deps.crypto)
     if (typeof identity === 'string') return null
-    const { principal, mechanism } = identity
-    return { principal, mechanism, stamp: null, expiresAtMs: null }
+    const { principal, mechanism, certificateKey, expiresAtMs } = identity
+    return { principal, mechanism, certificateKey, stamp: null, expiresAtMs }
   }
 
   document(): { readonly bytes: Uint8Array; readonly tag: string } {
@@ -146,6 +150,8 @@ class HttpSecurity implements BrokerSecurity {
         ...this.#currentStamps().all,
         ...Array.from(security.tokens.values(), tokenStamp),
       ].sort(),
+      revoked: revokedSubjects(security),
+      reserved: this.#policy.reserved,
     }
     const bytes = encoder.encode(JSON.stringify(document))
     this.#document = { of: security, bytes, tag: this.#fingerprint(bytes) }

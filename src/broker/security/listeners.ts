@@ -17,6 +17,7 @@ import { RejectionLog } from '../../security/tls/rejection-log.ts'
 import type { ListenerPolicy, Rejection, SaslExchange } from '../kafka/connection-host.ts'
 import { FrameMemory } from '../kafka/frame-memory.ts'
 import type { BrokerPorts } from '../options.ts'
+import type { Sessions } from './sessions.ts'
 
 /** Frame memory of all unauthenticated connections. Authenticated ones have their own. */
 const UNAUTHENTICATED_BYTES = 4 * MiB
@@ -48,7 +49,8 @@ function reasonOf(why: Rejection, protocol: SecurityProtocol): string {
 
 /** The parts of the broker that a policy uses. */
 export interface PolicyDeps {
-  readonly sessions: SaslSessions
+  readonly sasl: SaslSessions
+  readonly sessions: Sessions
   readonly audit: Audit
   /** Applies the quota of an IP address to a new connection. */
   readonly admits?: (host: string) => boolean
@@ -56,9 +58,9 @@ export interface PolicyDeps {
 
 /** Returns each listener's policy by name. Throws `refused` if a protocol is unavailable. */
 export function listenerPolicies(
-  ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock'>,
+  ports: Pick<BrokerPorts, 'network' | 'tlsListeners' | 'telemetry' | 'clock' | 'crypto'>,
   settings: SettingReader,
-  { sessions, audit, admits = () => true }: PolicyDeps,
+  { sasl, sessions, audit, admits = () => true }: PolicyDeps,
 ): ReadonlyMap<string, ListenerPolicy> {
   const frames = new FrameMemory(UNAUTHENTICATED_BYTES)
   const log = new RejectionLog(ports.telemetry, ports.clock)
@@ -67,6 +69,13 @@ export function listenerPolicies(
     const identity = anonymousIdentity({ listener, host: unmapped(host) })
     log.rejected(identity, detail, level)
     audit.record({ ...event, identity, outcome: 'refused', detail })
+  }
+  const hasEnded = (identity: Identity): boolean => {
+    const detail = sessions.endOf(identity)
+    if (detail === null) return false
+    log.rejected(identity, `The access of ${identity.principal} has ended: ${detail}`)
+    audit.record({ ...event, identity, outcome: 'refused', detail })
+    return true
   }
   const plain: Pick<Network, 'listen'> = {
     listen: (address, accept) =>
@@ -97,18 +106,26 @@ export function listenerPolicies(
         const identity = anonymousIdentity(from)
         // SASL decides the principal even if the client also has a certificate (KIP-684).
         if (usesSasl) {
-          return { identity, sasl: { session: sessions.session(from), limits } }
+          return { identity, sasl: { session: sasl.session(from), limits } }
         }
         if (peerCertificate === undefined) return { identity, sasl: null }
         mapper ??= principalMapper(read.text('ssl.principal.mapping.rules') ?? '')
-        const proven = certificateIdentity(peerCertificate, mapper, from)
+        const proven = certificateIdentity(peerCertificate, mapper, from, ports.crypto)
         if (typeof proven === 'string') {
           rejected(from, proven)
           return null
         }
-        audit.record({ ...event, identity: proven, outcome: 'allowed' })
+        sessions.begin(proven)
+        if (hasEnded(proven)) return null
+        audit.record({
+          ...event,
+          identity: proven,
+          outcome: 'allowed',
+          detail: proven.certificateKey,
+        })
         return { identity: proven, sasl: null }
       },
+      hasEnded,
       rejected: (from, why) => rejected(from, reasonOf(why, protocol)),
     })
   }

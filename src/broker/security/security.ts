@@ -44,9 +44,10 @@ export function createSecurity(ports: BrokerPorts, deps: SecurityDeps): Security
   const authentication = new Authentication({ ...ports, ...deps, settings: read })
   const shared = { authentication, guard, quotas, audit }
   const admits = connectionQuotas(ports, read, image)
+  const { sessions } = authentication
   return {
     ...shared,
-    listeners: listenerPolicies(ports, read, { sessions: authentication, audit, admits }),
+    listeners: listenerPolicies(ports, read, { sasl: authentication, sessions, audit, admits }),
     http: httpSecurity(read, { ...shared, member, crypto }),
   }
 }

@@ -141,7 +141,8 @@ export function diff(
       ? 'a paused resource'
       : all.find((claim) => !policy.covers(claim) && claim.parent !== parent)?.owner
     if (other === undefined && (resource !== undefined || (policy.prunes && own.length > 0))) {
-      changes.set(key, { type, name, state, resource, edits: [] })
+      const keepsAccess = type === 'user' && wanted.passwordless.has(name)
+      changes.set(key, { type, name, state, resource, edits: [], keepsAccess })
     } else if (own.length > 0) {
       claims.push(...own)
       kept.push([state, other ? `${other} declares it` : '--prune deletes it'])

@@ -80,6 +80,8 @@ export interface Change extends Named {
   /** The resource that causes the change. A prune has none. */
   readonly resource?: Resource | undefined
   readonly edits: readonly Edit[]
+  /** Marks the deletion of a password whose user now has another login. Others revoke the user. */
+  readonly keepsAccess?: boolean
 }
 
 /** Whether a change creates its item. */

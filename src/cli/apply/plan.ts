@@ -23,7 +23,7 @@ import { acls, members, quotas } from './drivers/rights.ts'
 import { schemas } from './drivers/schemas.ts'
 import { groups } from './drivers/settings.ts'
 import { isUnwritten, topics } from './drivers/topics.ts'
-import { certificateUsers, users } from './drivers/users.ts'
+import { certificateUsers, revokedUsers, users } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readClaims, replaceClaims } from './ledger.ts'
 import { keyOf, TYPES, UNFINISHED } from './model.ts'
@@ -130,6 +130,7 @@ export async function makePlan(
     passwordless: new Map([...declared.passwordless].filter(([, resource]) => isUsed(resource))),
     paused: new Set(paused.items.map(keyOf)),
   }
+  warnings.push(...(await revokedUsers(cluster.client, wanted.passwordless)))
   const frozen = new Set(all.filter((one) => !isUsed(one)).map(parentOf))
   const covers = (claim: Claim): boolean => options.covers(claim) && !frozen.has(claim.parent)
 

@@ -1,5 +1,6 @@
 // The APIs for authentication, ACLs, roles, quotas and delegation tokens. They are separate from
 // apis.ts so that other commands do not load their schemas.
+import { alterAccessRequest, alterAccessResponse } from '../../wire/access.ts'
 import {
   saslHandshakeRequest,
   saslHandshakeResponse,
@@ -113,3 +114,6 @@ export const describeRoles: OperationOf<typeof describeRolesRequest, typeof desc
 /** AlterRoles, which only Stratalog serves. */
 export const alterRoles: OperationOf<typeof alterRolesRequest, typeof alterRolesResponse> =
   operation(alterRolesRequest, alterRolesResponse)
+/** AlterAccess, which only Stratalog serves. */
+export const alterAccess: OperationOf<typeof alterAccessRequest, typeof alterAccessResponse> =
+  operation(alterAccessRequest, alterAccessResponse)

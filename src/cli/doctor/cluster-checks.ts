@@ -62,6 +62,9 @@ export function judgeCluster(facts: ClusterFacts): Finding[] {
     ...judgeBrokers(facts, links),
     judgeVersions(facts),
     judgeQuorum(verdict),
+    ...verdict.problems.flatMap(({ kind, broker, text, advice }) =>
+      kind === 'authorization' ? verdictsOf(kind, broker).fail(text, advice) : [],
+    ),
     // A broker that is down has its own finding.
     ...judgeNetwork(links.filter(({ to }) => survey.reports.has(to) || isReached(to, links))),
     ...judgeClocks(examined),

@@ -9,6 +9,7 @@ const DETAILS = "'stratalog cluster status' has the details."
 /** The check that presents each kind of problem. cluster-checks.ts presents those with null. */
 const CHECK_OF: Readonly<Record<Problem['kind'], Check | null>> = {
   'no-quorum': null,
+  authorization: null,
   voters: null,
   'broker-down': null,
   'disk-full': null,

@@ -6,6 +6,7 @@ export const CHECKS = [
   'brokers',
   'versions',
   'quorum',
+  'authorization',
   'network',
   'clock',
   'file-system',

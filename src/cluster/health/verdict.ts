@@ -25,17 +25,23 @@ export const PROBLEM_KINDS = [
   'incomplete',
   'overdue-transaction',
   'stuck-index',
+  'authorization',
   'voters',
   'placement',
   'slow-producer',
 ] as const
 
-const WARNINGS: readonly Problem['kind'][] = ['voters', 'placement', 'slow-producer']
+const WARNINGS: readonly Problem['kind'][] = [
+  'authorization',
+  'voters',
+  'placement',
+  'slow-producer',
+]
 
 /** One thing that is wrong. */
 export interface Problem {
   readonly kind: (typeof PROBLEM_KINDS)[number]
-  /** A `warn` costs no copy and no write now. It lowers a rate, or the failures survived. */
+  /** A `warn` costs no copy and no write now. It lets a rolling restart go on. */
   readonly severity: 'warn' | 'fail'
   /** Null unless the problem belongs to one broker. */
   readonly broker: number | null
@@ -232,6 +238,11 @@ function noticedProblems({ image, reports }: Survey): Problem[] {
     ...(notices?.producers ?? []).map(({ text, advice }) =>
       problem('slow-producer', { broker, text: `broker ${broker} sees that ${text}`, advice }),
     ),
+    ...(notices?.weaknesses ?? []).map((clause) => {
+      const text = `broker ${broker} ${clause}, unlike another broker`
+      const advice = 'Restart the brokers with the same authorization settings.'
+      return problem('authorization', { broker, text, advice })
+    }),
   ])
 }
 

@@ -1,10 +1,12 @@
 // Decides changes to SCRAM credentials. The calling broker validates and hashes them, so a salted
 // password never leaves it. The first credential also stores the key from which brokers derive the
-// salts of unknown users.
+// salts of unknown users. The deletion of a user's last credential revokes the user.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { userPrincipal } from '../../security/identity.ts'
 import type { Decision, Outcome } from '../decision.ts'
 import { OK, atomic, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
+import { endingRecords } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
 import { applySecurity } from './security-image.ts'
 import type { CredentialChange, SecurityRecord } from './security-records.ts'
@@ -13,6 +15,8 @@ import { SEEDED, isRetired } from './user-notes.ts'
 /** The name of the decoy key among the cluster's secrets. */
 export const DECOY_KEY = 'scram/decoy-key'
 const USERS_MAX = 100_000
+/** Each deleted user leaves a secret. A revocation must not fail, so this bounds new users. */
+const SECRETS_MAX = 200_000
 
 /** The calling broker's inputs to a credential change. */
 export interface CredentialRules {
@@ -24,6 +28,8 @@ export interface CredentialRules {
   readonly mechanisms: readonly string[]
   /** Whether the users must exist, or must not. An older controller ignores it. */
   readonly mustExist?: boolean | undefined
+  /** Whether a user who loses the last password may still log in by other means. */
+  readonly keepsAccess?: boolean | undefined
 }
 
 /** The outcome for a user who does not exist as expected. */
@@ -94,6 +100,10 @@ export function alterCredentials(
       const text = `A cluster holds at most ${USERS_MAX} users; delete some or use OAUTHBEARER.`
       return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
     }
+    if (!security.credentials.has(user) && security.secrets.size >= SECRETS_MAX) {
+      const text = "The cluster remembers too many revoked users; see 'stratalog user revoked'."
+      return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+    }
     const record = { kind: 'credential', user, mechanism, credential } as const
     const after = applySecurity(security, record)
     if (admitsSuperUser(security, rules) && !admitsSuperUser(after, rules)) {
@@ -106,6 +116,10 @@ export function alterCredentials(
     records.push(record)
     return OK
   })
+  const deleted = changes
+    .filter(({ user }) => image.security.credentials.has(user) && !security.credentials.has(user))
+    .map(({ user }) => userPrincipal(user))
+  if (rules.keepsAccess !== true) records.push(...endingRecords(security, new Set(deleted), true))
   return { entries: atomic(withDecoyKey(image, records, rules.decoyKey)), result }
 }
 

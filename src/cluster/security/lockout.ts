@@ -15,6 +15,7 @@ import { Authorizer } from '../../security/acl/authorizer.ts'
 import { whyUnmatchable } from '../../security/acl/validation.ts'
 import { ANONYMOUS, principalName, userPrincipal } from '../../security/identity.ts'
 import type { AdministrationRules, Decision } from '../decision.ts'
+import { isRevoked } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
 import { applySecurity } from './security-image.ts'
 import { isSecurityRecord } from './security-records.ts'
@@ -23,7 +24,8 @@ function canLogIn(security: SecurityImage, rules: AdministrationRules, principal
   if (principal === ANONYMOUS) return rules.admitsAnonymous
   if (!principal.startsWith('User:')) return false
   const credentials = security.credentials.get(principalName(principal))
-  return rules.admitsExternal || rules.mechanisms.some((name) => credentials?.has(name) === true)
+  if (rules.admitsExternal && !isRevoked(security, principal)) return true
+  return rules.mechanisms.some((name) => credentials?.has(name) === true)
 }
 
 /** Whether some client can log in and alter the cluster. */
@@ -65,7 +67,7 @@ export function withoutLockout<Result>(
     .filter((record) =>
       record.kind === 'acl'
         ? record.acl.resourceType === ResourceType.CLUSTER
-        : record.kind === 'roleMember' || record.kind === 'credential',
+        : ['roleMember', 'credential', 'secret'].includes(record.kind),
     )
   if (records.length === 0) return decision
   const after = records.reduce(applySecurity, before)

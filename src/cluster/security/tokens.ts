@@ -1,9 +1,11 @@
 // Decides changes to delegation tokens (KIP-48). The controller decides renewals too, so a renewal
 // that races with a revocation cannot bring the token back. It never sees a token's HMAC.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { principalName } from '../../security/identity.ts'
 import type { Decision } from '../decision.ts'
 import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
+import { isRevoked, managersOf } from './revoked.ts'
 import type { StoredToken } from './security-records.ts'
 
 const TOKENS_MAX = 20_000
@@ -37,16 +39,12 @@ const store = (token: StoredToken): Decision<TokenOutcome> => ({
 /** Whether a token has expired at the wall-clock time `nowMs`. */
 export const hasExpired = (token: StoredToken, nowMs: number): boolean => token.expiryMs <= nowMs
 
-/** Returns the principals that may describe, renew and expire a token. */
-export const managersOf = (token: StoredToken): string[] => [
-  token.owner,
-  token.requester,
-  ...token.renewers,
-]
-
-/** Adds a token, unless a limit is reached. */
+/** Adds a token, unless a limit is reached or one of its principals has no access. */
 export function createToken(image: ClusterImage, token: StoredToken): Decision<TokenOutcome> {
-  const { tokens } = image.security
+  const { tokens, credentials } = image.security
+  const isGone = (principal: string): boolean =>
+    isRevoked(image.security, principal) && !credentials.has(principalName(principal))
+  if (managersOf(token).some(isGone)) return refusal(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
   let own = 0
   tokens.forEach(({ requester }) => (own += Number(requester === token.requester)))
   const isFull = tokens.size >= TOKENS_MAX || own >= TOKENS_PER_REQUESTER_MAX

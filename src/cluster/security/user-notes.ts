@@ -1,9 +1,11 @@
 // What a bucket knows about users: their names, and which initial credentials were replaced or
 // deleted. A restore lists the former, and the restored cluster never applies the latter again.
+// It also keeps the revocations.
 //
 // Every gateway reads the bucket, so a note must not help to guess a password. A retired credential
 // is therefore named by its salt alone, which every SCRAM challenge discloses anyway.
 import { PersistentMap } from '../persistent-map.ts'
+import { REVOKED } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
 import type { StoredCredential } from './security-records.ts'
 
@@ -27,6 +29,7 @@ export function userNotes({ credentials, secrets }: SecurityImage): PersistentMa
   const seeded = new Set<string>()
   for (const name of secrets.keys()) {
     if (name.startsWith(RETIRED)) notes.set(name, '')
+    if (name.startsWith(REVOKED)) notes.set(name, secrets.get(name) ?? '')
     if (name.startsWith(SEEDED)) seeded.add(secrets.get(name) ?? '')
   }
   const unused = new Set(seeded)

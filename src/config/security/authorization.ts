@@ -1,6 +1,7 @@
 // The settings of authorization. They are static, so the right to alter settings cannot be used to
-// gain other rights. All brokers of a cluster need the same values.
+// gain other rights. The cluster records them, and refuses a broker that is weaker than the rest.
 import type { AdministrationRules } from '../../cluster/decision.ts'
+import type { BrokerPolicy } from '../../cluster/security/policies.ts'
 import type { AccessPolicy } from '../../security/acl/authorizer.ts'
 import { rowsOf } from '../setting.ts'
 import { listenerSecurity } from './listeners.ts'
@@ -10,6 +11,8 @@ import { clientAuthOf } from './tls.ts'
 const AUTHORIZER = 'authorizer.class.name'
 const SUPER_USERS = 'super.users'
 const ALLOW_EVERYONE = 'allow.everyone.if.no.acl.found'
+const FROM_PROVIDER = 'super.users.from.provider'
+const VERSION = 'security.policy.version'
 
 /** The names of Kafka's own authorizers. All select the built-in one. */
 const CLASS_NAMES = [
@@ -49,6 +52,25 @@ export const accessPolicy = (read: SettingReader): AccessPolicy => ({
   allowsIfNoAcl: read.boolean(ALLOW_EVERYONE),
 })
 
+/** Whether an identity provider may name super users. They need that if no other login exists. */
+export const trustsProvider = (read: SettingReader): boolean =>
+  read.boolean(FROM_PROVIDER) ||
+  listenerSecurity(read).every(
+    ({ name, usesSasl }) =>
+      usesSasl && read.forListener(name).list('sasl.enabled.mechanisms').join() === 'OAUTHBEARER',
+  )
+
+/** Returns the settings that the cluster records and compares. */
+export function brokerPolicy(read: SettingReader): BrokerPolicy {
+  const { isEnabled, superUsers, allowsIfNoAcl } = accessPolicy(read)
+  const exceptions = [
+    ...superUsers.map((user) => `${user} in ${SUPER_USERS}`).sort(),
+    ...(allowsIfNoAcl ? [`${ALLOW_EVERYONE}=true`] : []),
+    ...(read.boolean(FROM_PROVIDER) ? [`${FROM_PROVIDER}=true`] : []),
+  ]
+  return { version: read.number(VERSION), exceptions: isEnabled ? exceptions : null }
+}
+
 /** Returns the policy, and the ways in which the Kafka listeners let clients log in. */
 export function administrationRules(read: SettingReader): AdministrationRules {
   const listeners = listenerSecurity(read)
@@ -81,6 +103,17 @@ export const AUTHORIZATION_TABLE: SettingTable = {
       ALLOW_EVERYONE,
       'false',
       'Allows everything on a resource that no ACL covers.',
+    ),
+    rowsOf('boolean')(
+      FROM_PROVIDER,
+      'false',
+      "Whether an identity provider's token may name a super user or a trusted gateway.",
+    ),
+    rowsOf('int')(
+      VERSION,
+      0,
+      "Raise it to start a broker with weaker authorization settings than the cluster's.",
+      { min: 0 },
     ),
   ],
 }

@@ -2,7 +2,7 @@
 // broker does, so that securing the Kafka listeners cannot leave the same topics open over HTTP.
 import { ANONYMOUS } from '../../security/identity.ts'
 import { rowsOf } from '../setting.ts'
-import { accessPolicy, isUser, principalsOf } from './authorization.ts'
+import { accessPolicy, isUser, principalsOf, trustsProvider } from './authorization.ts'
 import { listenerSecurity } from './listeners.ts'
 import type { SettingReader, SettingTable } from './table.ts'
 import { authenticates, tlsPlan } from './tls.ts'
@@ -39,6 +39,13 @@ export function httpAccess(read: SettingReader): HttpAccess | null {
     acceptsPasswords: mechanisms.some((name) => name !== 'OAUTHBEARER'),
     trustedGateways: principalsOf(read.text(GATEWAYS) ?? ''),
   }
+}
+
+/** Returns the principals that an identity provider may not name. */
+export function reservedPrincipals(read: SettingReader): string[] {
+  const { isEnabled, superUsers } = accessPolicy(read)
+  if (trustsProvider(read)) return []
+  return [...(isEnabled ? superUsers : []), ...principalsOf(read.text(GATEWAYS) ?? '')]
 }
 
 /** Whether every HTTP client must prove an identity. */

@@ -119,6 +119,9 @@ export const SASL_TABLE: SettingTable = {
     string('sasl.oauthbearer.sub.claim.name', 'sub', 'Claim that holds the user name.', {
       perListener,
     }),
+    string('sasl.oauthbearer.groups.claim.name', null, 'Claim whose groups are roles.', {
+      perListener,
+    }),
     int('sasl.oauthbearer.clock.skew.seconds', 30, 'Tolerated clock skew of the issuer.', {
       min: 0,
       perListener,

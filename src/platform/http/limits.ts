@@ -54,7 +54,7 @@ export interface HttpLimits {
 
 /** The default limits. */
 export const HTTP_LIMITS: HttpLimits = {
-  headerBytesMax: 16 * 1024,
+  headerBytesMax: 40 * 1024,
   bodyBytesMax: 16 * 1024 * 1024,
   requestsMax: 4096,
   connectionsMax: 8192,

@@ -7,6 +7,8 @@ export interface SecurityRoutes {
   'POST /v1/admin/users': { body: NewUser }
   'PUT /v1/admin/users/{user}/password': { body: Pick<NewUser, 'password'> }
   'DELETE /v1/admin/users/{user}': object
+  'GET /v1/admin/revocations': { query: Listing; response: Listed<{ readonly subject: string }> }
+  'POST /v1/admin/revocations': { body: AccessChange; response: Reach }
   'GET /v1/admin/roles': { query: Listing; response: Listed<RoleMember> }
   'POST /v1/admin/roles': { body: RoleMember & { readonly isMember: boolean } }
   'GET /v1/admin/acls': { query: AclQuery; response: Listed<Rule> }
@@ -46,6 +48,20 @@ export const PASSWORD_LENGTH_MIN = 8
 export interface NewUser {
   readonly name: string
   readonly password: string
+}
+
+/** `disconnect` ends Kafka connections and delegation tokens, and leaves all other credentials. */
+export const ACCESS_ACTIONS = ['revoke', 'disconnect', 'admit'] as const
+
+/** A change to the access of `User:NAME`, or of the certificates with the key `Key:SHA256`. */
+export interface AccessChange {
+  readonly action: (typeof ACCESS_ACTIONS)[number]
+  readonly subject: string
+}
+
+/** The brokers that may not enforce the revocations yet: they are down or cut off. */
+export interface Reach {
+  readonly unconfirmed: readonly number[]
 }
 
 /** A principal such as `User:alice`, and its role without the prefix `Role:`. */

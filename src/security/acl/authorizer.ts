@@ -63,7 +63,7 @@ export interface AccessRules {
 export const NO_RULES: AccessRules = { acls: [], roleMembers: [] }
 
 /** The part of an identity that ACLs match. */
-export type Subject = Pick<Identity, 'principal' | 'host'>
+export type Subject = Pick<Identity, 'principal' | 'host' | 'roles'>
 
 const bitsOf = (...names: (keyof typeof Operation)[]): number =>
   names.reduce((bits, name) => bits | (1 << Operation[name]), 0)
@@ -195,9 +195,10 @@ export class Authorizer {
   /** Returns the rules that match the subject's principal and host. */
   #matching(subject: Subject, patterns: readonly RulesByPrincipal[]): Rule[] {
     const roles = this.#roles.get(subject.principal) ?? []
+    const given = subject.roles?.map((role) => ROLE_PREFIX + role) ?? []
     const found: Rule[] = []
     let host: string | null = null
-    for (const principal of [subject.principal, WILDCARD_PRINCIPAL, ...roles]) {
+    for (const principal of [subject.principal, WILDCARD_PRINCIPAL, ...roles, ...given]) {
       for (const rules of patterns) {
         for (const rule of rules.get(principal)?.values() ?? []) {
           if (rule.host !== WILDCARD) host ??= canonicalHost(subject.host)

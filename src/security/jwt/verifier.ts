@@ -4,7 +4,10 @@
 import { compactVerify, errors, type CompactVerifyGetKey, type JWTPayload } from 'jose'
 import { OperatingError } from '../../base/errors.ts'
 
-const JWT_LENGTH_MAX = 16_384
+/** Holds 500 groups that are named by UUIDs. */
+export const JWT_LENGTH_MAX = 32_768
+/** The problem of a longer token. */
+export const TOO_LONG = 'the token is too long; remove claims or groups'
 
 /** The conditions that a token must meet. */
 export interface JwtRules {
@@ -27,7 +30,7 @@ const MALFORMED = 'the token is not a signed JWT'
 
 /** Verifies a token at the wall-clock time `nowMs`. Throws `retry` if the keys are unavailable. */
 export async function verifyJwt(token: string, rules: JwtRules, nowMs: number): Promise<JwtResult> {
-  if (token.length > JWT_LENGTH_MAX) return { problem: 'the token is too long; remove claims' }
+  if (token.length > JWT_LENGTH_MAX) return { problem: TOO_LONG }
   if (!/^[\w-]+\.[\w-]+\.[\w-]+$/.test(token)) return { problem: MALFORMED }
   let claims: unknown
   try {

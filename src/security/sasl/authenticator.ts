@@ -19,7 +19,7 @@ export interface Authenticator {
 }
 
 /** The credentials are valid. */
-export interface Accepted {
+export interface Accepted extends Pick<Identity, 'roles'> {
   readonly kind: 'accepted'
   readonly principal: string
   readonly tokenId: string | null

@@ -2,6 +2,7 @@
 // if OAUTHBEARER is configured.
 import type { Clock } from '../../ports/clock.ts'
 import { userPrincipal } from '../identity.ts'
+import { rolesOf } from '../jwt/groups.ts'
 import type { KeySetDeps } from '../jwt/key-set.ts'
 import { KeySet } from '../jwt/key-set.ts'
 import type { JwtRules } from '../jwt/verifier.ts'
@@ -17,6 +18,8 @@ const ALGORITHMS = 'RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA 
 export interface BearerRules extends Pick<JwtRules, 'issuer' | 'audiences' | 'clockSkewSeconds'> {
   /** The claim that holds the user name. */
   readonly subjectClaim: string
+  /** The claim whose groups are roles. */
+  readonly groupsClaim?: string
 }
 
 /** Checks the tokens of one issuer. */
@@ -43,8 +46,16 @@ export class BearerTokens {
     }
     const problem = userNameProblem(user)
     if (problem !== null) return rejected(`the ${subjectClaim} claim is invalid. ${problem}`)
+    const groups = rolesOf(result.claims, this.#rules.groupsClaim)
+    if ('problem' in groups) return rejected(groups.problem)
     // A token that only the clock skew admits still needs a session with a positive lifetime.
     const expiresAtMs = 1000 * (exp * 1000 > nowMs ? exp : exp + clockSkewSeconds)
-    return { kind: 'accepted', principal: userPrincipal(user), tokenId: null, expiresAtMs }
+    return {
+      kind: 'accepted',
+      principal: userPrincipal(user),
+      tokenId: null,
+      expiresAtMs,
+      ...groups,
+    }
   }
 }

@@ -218,10 +218,10 @@ export class SaslSession {
   }
 
   /** Starts the session and returns its lifetime, which is 0 if it never expires. */
-  #accept({ principal, tokenId, expiresAtMs }: Accepted): number {
+  #accept({ principal, tokenId, roles, expiresAtMs }: Accepted): number {
     const { clock } = this.#host
     const mechanism = this.#mechanism
-    const identity = { ...this.#from, principal, mechanism, tokenId }
+    const identity = { ...this.#from, principal, mechanism, tokenId, ...(roles && { roles }) }
     this.#host.accepted(identity, this.#identity !== null)
     this.#identity = identity
     const remainingMs = Math.max(1, Math.floor(expiresAtMs - clock.wallMs()))

@@ -1,9 +1,12 @@
 // Formats a certificate's subject as Java's X500Principal.getName() does (RFC 2253). Kafka uses
 // that text as the principal, so existing ACLs and mapping rules depend on its details. The text of
 // OpenSSL differs in keywords and escapes. The TLS library has already verified the certificate.
+// This file also reads the two neighbours of the subject: the expiry and the key.
 import { hex } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { findInvalidUtf8 } from '../../base/text.ts'
+import type { Crypto } from '../../ports/crypto.ts'
+import { KEY_PREFIX } from '../identity.ts'
 
 /** Other attribute types appear as their OID, with the value's encoding in hexadecimal. */
 const KEYWORDS: Readonly<Record<string, string>> = {
@@ -21,8 +24,9 @@ const KEYWORDS: Readonly<Record<string, string>> = {
 /** UTF8String, PrintableString, T61String, IA5String, GeneralString and BMPString. */
 const STRING_TAGS: readonly number[] = [0x0c, 0x13, 0x14, 0x16, 0x1b, 0x1e]
 const VERSION_TAG = 0xa0
-/** Serial number, signature algorithm, issuer and validity precede the subject. */
-const SUBJECT_INDEX = 4
+const UTC_TIME_TAG = 0x17
+/** Serial number, signature algorithm and issuer precede the validity. */
+const VALIDITY_INDEX = 3
 
 /** One DER value. */
 interface Element {
@@ -81,11 +85,36 @@ function attributeText({ content }: Element): string {
   return `${keyword}=${escaped(decoder.decode(value.content))}`
 }
 
-/** Returns the subject of a DER certificate, such as `CN=alice,O=Example`. Throws FormatError. */
-export function subjectOf(certificate: Uint8Array): string {
+/** Returns the validity, the subject and the public key. */
+function fieldsOf(certificate: Uint8Array): (Element | undefined)[] {
   const [signed] = elementsOf(elementsOf(certificate)[0]?.content)
   const fields = elementsOf(signed?.content)
-  const subject = fields[SUBJECT_INDEX + (fields[0]?.tag === VERSION_TAG ? 1 : 0)]
+  return fields.slice(VALIDITY_INDEX + (fields[0]?.tag === VERSION_TAG ? 1 : 0))
+}
+
+/** The parts of a certificate by which its access ends. */
+export interface CertificateTerms {
+  /** `Key:SHA256`. A hash of the whole would not do: its holder can alter an ECDSA signature. */
+  readonly certificateKey: string
+  readonly expiresAtMs: number
+}
+
+/** Reads a DER certificate. Throws FormatError. */
+export function termsOf(certificate: Uint8Array, crypto: Pick<Crypto, 'sha256'>): CertificateTerms {
+  const [validity, , key] = fieldsOf(certificate)
+  const [, end] = elementsOf(validity?.content)
+  const time = new TextDecoder().decode(end?.content)
+  // RFC 5280, 4.1.2.5.
+  const century = end?.tag !== UTC_TIME_TAG ? '' : time < '50' ? '20' : '19'
+  const text = (century + time).replace(/^(....)(..)(..)(..)(..)(..)Z$/, '$1-$2-$3T$4:$5:$6.999Z')
+  const expiresAtMs = Date.parse(text)
+  if (key === undefined || Number.isNaN(expiresAtMs)) throw malformed()
+  return { certificateKey: KEY_PREFIX + hex(crypto.sha256(key.encoding)), expiresAtMs }
+}
+
+/** Returns the subject of a DER certificate, such as `CN=alice,O=Example`. Throws FormatError. */
+export function subjectOf(certificate: Uint8Array): string {
+  const [, subject] = fieldsOf(certificate)
   return elementsOf(subject?.content)
     .map(({ content }) => elementsOf(content).map(attributeText).join('+'))
     .reverse()

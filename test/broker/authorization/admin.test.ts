@@ -167,6 +167,13 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
   ],
   'tokens.renew': [(a) => a.tokens.renew(hmac, 60_000), NOT_OWNER, 'ok', 'expiryMs='],
   'tokens.expire': [(a) => a.tokens.expire(hmac, 30_000), NOT_OWNER, 'ok', 'expiryMs='],
+  'users.alterAccess': [
+    (a) => a.users.alterAccess({ action: 'revoke', subject: 'User:di' }),
+    CLUSTER,
+    'ok',
+    'User:di revoke',
+  ],
+  'users.revoked': [(a) => a.users.revoked(), CLUSTER, 'ok'],
   'acls.create': [(a) => a.acls.create([acl()]), CLUSTER, 'ok', ACL],
   'acls.list': [(a) => a.acls.list(acl()), CLUSTER, 'ok'],
   'acls.delete': [(a) => a.acls.delete([acl()]), CLUSTER, 'ok', ACL],

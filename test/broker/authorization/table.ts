@@ -353,6 +353,12 @@ const SECURITY: readonly Row[] = [
     (f) => ({ filters: [filter({ resourceName: f.name })] }),
     { changes },
   ),
+  row(
+    Api.alterAccess,
+    'Cluster.Alter=31',
+    (f) => ({ action: 'revoke', subject: `User:${f.fresh}` }),
+    { changes },
+  ),
   row(Api.describeRoles, 'Cluster.Describe=31', none),
   row(
     Api.alterRoles,

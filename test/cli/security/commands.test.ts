@@ -193,13 +193,18 @@ test('a token logs in until it is expired', async () => {
   expect(await stage.fails(`topic list ${login}`)).toContain('token is invalid')
 })
 
-test('deleting a user names the tokens that still log in', async () => {
-  await stage.ok('user create leaver --save-password ~/leaver')
-  const { id } = JSON.parse(await stage.ok('token create --owner leaver --json')) as { id: string }
-  const { code, err } = await stage.run('user delete leaver')
-  expect(code).toBe(0)
-  expect(err).toContain(`token expire ${id}`)
-  await stage.ok(`token expire ${id}`)
+test.each([
+  ['update rotated', true, false],
+  ['update robbed --disconnect', false, false],
+  ['delete certified --password-only', true, false],
+  ['delete leaver', false, true],
+])('user %s leaves a token: %s, and revokes: %s', async (line, keepsToken, revokes) => {
+  const name = line.split(' ')[1] ?? ''
+  await stage.ok(`user create ${name}`)
+  const { id } = JSON.parse(await stage.ok(`token create --owner ${name} --json`)) as { id: string }
+  await stage.ok(`user ${line}`)
+  expect((await stage.ok('token list')).includes(id)).toBe(keepsToken)
+  expect((await stage.ok('user revoked')).includes(name)).toBe(revokes)
 })
 
 test('the profile of a certificate serves the table commands too', async () => {

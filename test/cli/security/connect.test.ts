@@ -57,6 +57,7 @@ beforeAll(async () => {
     'sasl.oauthbearer.jwks.endpoint.url': `file://${stage.path('jwks')}`,
     'sasl.oauthbearer.expected.issuer': 'test',
     'sasl.oauthbearer.expected.audience': 'kafka',
+    'super.users.from.provider': 'true',
   })
 })
 afterAll(() => stage.close())

@@ -96,11 +96,12 @@ const REGISTRY = {
 const ADMINISTRATION: Readonly<Record<string, readonly [string, unknown?]>> = {
   ...all(
     'monitor',
-    ['users', 'roles', 'acls'].map((list) => `GET /v1/admin/${list}`),
+    ['users', 'revocations', 'roles', 'acls'].map((list) => `GET /v1/admin/${list}`),
   ),
   'POST /v1/admin/users': ['', { name: 'admin', password: 'a password' }],
   'PUT /v1/admin/users/:user/password': ['', { password: 'a password' }],
   'DELETE /v1/admin/users/:user': [''],
+  'POST /v1/admin/revocations': ['', { action: 'revoke', subject: 'User:u' }],
   'POST /v1/admin/roles': ['', { role: 'r', principal: 'User:u', isMember: false }],
   'POST /v1/admin/acls': ['', { acls: [] }],
   'POST /v1/admin/acls/delete': ['', { acls: [] }],
@@ -277,7 +278,10 @@ function expected(route: string, name: string, table: typeof SHARED): number | '
   if (name in STRANGERS) return 401
   if (isAdmin && name === 'token') return 403
   // This gateway may not alter the cluster.
-  if (table === STANDALONE && /^[^G].*admin\/(users|roles|acls|quotas|links)/.test(route))
+  if (
+    table === STANDALONE &&
+    /^[^G].*admin\/(users|revocations|roles|acls|quotas|links)/.test(route)
+  )
     return 403
   if (rule === 'login' || (name === 'gateway' && table === BROKER && !isAdmin)) return 'served'
   return rule !== 'trusted' && ['admin', ...rule.split(' ')].includes(name) ? 'served' : 403

@@ -84,6 +84,20 @@ test.each([false, true])('Four producers share one quota (reconnecting: %s)', (r
   }),
 )
 
+test('A client that closes its connections to evade a throttle is named once', () =>
+  run('producer_byte_rate', async (c, topic) => {
+    await c.client.produceTo(1, topic, ['x'.repeat(50 * RATE)])
+    for (const host of ['a', 'b']) {
+      const client = c.newClient(host)
+      const sent = client.produceTo(1, topic, BATCH).catch(String)
+      await c.sleep(500)
+      client.disconnect()
+      await sent
+    }
+    await c.sleep(2000)
+    expect(c.logged('a client evades its quota')).toHaveLength(1)
+  }))
+
 test('Removing a quota releases a new connection that waits for its debt', () =>
   run('producer_byte_rate', async (c, topic) => {
     await c.client.produceTo(1, topic, ['x'.repeat(50 * RATE)])

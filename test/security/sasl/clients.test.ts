@@ -42,6 +42,7 @@ const start = (settings: Record<string, string>) =>
       'connection.failed.authentication.delay.ms': '1',
       'authorizer.class.name': 'StandardAuthorizer',
       'super.users': `User:${user}`,
+      'super.users.from.provider': 'true',
       ...settings,
     },
   })

@@ -129,6 +129,14 @@ export const SECURITY: Area<SecurityRoutes> = {
         throw invalid('You cannot delete yourself. Log in as another administrator.')
       succeeded(await call.admin.users.replace(name, []))
     },
+    'GET /v1/admin/revocations': (call) =>
+      listed(
+        call,
+        call.admin.users.revoked(),
+        (subject) => [subject],
+        (subject) => ({ subject }),
+      ),
+    'POST /v1/admin/revocations': ({ admin, body }) => admin.users.alterAccess(body),
     'GET /v1/admin/roles': (call) =>
       listed(
         call,

@@ -4,10 +4,12 @@ import { randomBytes } from 'node:crypto'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { createHashing } from '../../../platform/hashing.ts'
+import { userPrincipal } from '../../../security/identity.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
 import { UserCondition } from '../../../wire/users.ts'
+import { revokedSubjects } from '../../client/access.ts'
 import { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
@@ -15,8 +17,10 @@ import {
   describeUserScramCredentials,
 } from '../../client/security-apis.ts'
 import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
+import { commandLine } from '../../shell.ts'
 import type { CertificateUser } from '../items.ts'
 import type { Change, Cluster, Driver, Run, State } from '../model.ts'
+import type { Fault, Resource } from '../resource.ts'
 import { inOrder, send, type Outcome } from './batches.ts'
 
 const MAPPING = 'ssl.principal.mapping.rules'
@@ -62,7 +66,7 @@ async function tryLogin(
 async function setPasswords(
   run: Run,
   changes: readonly Change[],
-  condition: number,
+  { condition, keepsAccess }: { readonly condition: number; readonly keepsAccess: boolean },
 ): Promise<void> {
   const passwords = new Map<string, string>()
   for (const { name, item } of changes)
@@ -87,7 +91,12 @@ async function setPasswords(
           upsertions.push({ name, mechanism: scram.code, saltedPassword, ...salting })
         }
       }
-      const body = { upsertions, deletions, condition: at === 0 ? condition : UserCondition.NONE }
+      const body = {
+        upsertions,
+        deletions,
+        keepsAccess,
+        condition: at === 0 ? condition : UserCondition.NONE,
+      }
       const { results } = await run.client.callAny(alterUserScramCredentials, body)
       return inOrder(batch, results, ({ user }) => user).map((one) =>
         one?.errorCode === ErrorCode.RESOURCE_NOT_FOUND ? { errorCode: ErrorCode.NONE } : one,
@@ -95,6 +104,26 @@ async function setPasswords(
     }
     await send({ ...run, fail }, [...due], request, { doneCode: ErrorCode.DUPLICATE_RESOURCE })
   }
+}
+
+/** Warns of declared users whose login is revoked. Only an administrator may revive old ones. */
+export async function revokedUsers(
+  client: Client,
+  passwordless: ReadonlyMap<string, Resource>,
+): Promise<Fault[]> {
+  if (passwordless.size === 0) return []
+  const revoked = new Set(
+    await revokedSubjects(client).catch((error: unknown) => {
+      if (error instanceof KafkaError) return []
+      throw error
+    }),
+  )
+  return [...passwordless].flatMap(([name, { origin }]) => {
+    const subject = [name, `CN=${name}`].map(userPrincipal).find((one) => revoked.has(one))
+    if (subject === undefined) return []
+    const message = `${subject} is revoked until you run: ${commandLine('stratalog', 'user', 'admit', subject)}`
+    return { origin, path: [], message }
+  })
 }
 
 /** Users that have a password. Each gets both SCRAM mechanisms. */
@@ -128,6 +157,7 @@ export const users: Driver = {
     const conditionOf = ({ state, item }: Change): number =>
       (state ?? item?.secret) === undefined ? UserCondition.ABSENT : UserCondition.NONE
     for (const [condition, part] of Map.groupBy(changes, conditionOf))
-      await setPasswords(run, part, condition)
+      for (const [keepsAccess, some] of Map.groupBy(part, (one) => one.keepsAccess === true))
+        await setPasswords(run, some, { condition, keepsAccess })
   },
 }

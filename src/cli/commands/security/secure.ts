@@ -19,6 +19,7 @@ import { commandLine } from '../../shell.ts'
 import { readSecret } from '../../text-files.ts'
 import { wholeNumber } from '../../values.ts'
 import { collect } from '../common.ts'
+import { revokeCertificateCommand } from './revoke.ts'
 
 interface FolderFlags {
   readonly dir: string
@@ -46,6 +47,7 @@ export function secureCommand(io: Io): Command {
   return new Command('secure')
     .description('create the certificates, keys and settings of a secure cluster')
     .addCommand(initCommand(io))
+    .addCommand(revokeCertificateCommand(io))
     .addCommand(addBrokerCommand(io))
     .addCommand(moveBrokerCommand(io))
     .addCommand(removeBrokerCommand(io))

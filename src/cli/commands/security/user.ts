@@ -3,17 +3,18 @@
 import { randomBytes } from 'node:crypto'
 import { Command, Option } from 'commander'
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { OperatingError, UsageError } from '../../../base/errors.ts'
+import { OperatingError, UsageError, asError } from '../../../base/errors.ts'
 import { createHashing } from '../../../platform/hashing.ts'
+import { userPrincipal } from '../../../security/identity.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS, scramMechanism } from '../../../security/sasl/scram.ts'
 import { userNameProblem } from '../../../security/sasl/user-name.ts'
 import { UserCondition } from '../../../wire/users.ts'
+import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import type { Client } from '../../client/client.ts'
 import { check, retrying } from '../../client/retry.ts'
 import {
   alterUserScramCredentials,
-  describeDelegationToken,
   describeUserScramCredentials,
 } from '../../client/security-apis.ts'
 import type { Io } from '../../io.ts'
@@ -24,20 +25,34 @@ import { commandLine } from '../../shell.ts'
 import { readSecret } from '../../text-files.ts'
 import { withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'
+import { revocationCommands } from './revoke.ts'
 
 interface PasswordFlags extends ClientFlags {
   readonly newPasswordFile?: string
   readonly savePassword?: string
+  readonly disconnect?: true
 }
+
+const WITHOUT_PASSWORD = ", or 'stratalog user revoke NAME' for one without a password"
+const HEIR =
+  'warning: a revoked user had this name; its ACLs and roles apply, and only this password works\n'
+const STILL_CONNECTED =
+  'note: open Kafka connections and delegation tokens go on; after a leak, use --disconnect\n'
 
 /** The `user` command with its subcommands. */
 export function userCommand(io: Io): Command {
-  return new Command('user')
-    .description('create, update, list and delete users')
+  const command = new Command('user')
+    .description('create, update, list, delete and revoke users')
     .addCommand(passwordCommand(io, 'create').description('create a user with a random password'))
-    .addCommand(passwordCommand(io, 'update').description("replace a user's password"))
+    .addCommand(
+      passwordCommand(io, 'update')
+        .description("replace a user's password")
+        .option('--disconnect', "also end the user's Kafka connections and delegation tokens"),
+    )
     .addCommand(listCommand(io))
     .addCommand(deleteCommand(io))
+  for (const more of revocationCommands(io)) command.addCommand(more)
+  return command
 }
 
 function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
@@ -69,6 +84,10 @@ function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
         if (savePassword !== undefined) await writeSecret(savePassword, password)
         else if (file === undefined) await io.out.write(`password: ${password}\n`)
         await setPassword(client, name, password, verb === 'create')
+        const change = { action: 'disconnect', subject: userPrincipal(name) } as const
+        if (flags.disconnect) await io.err.write(await changeAccess(client, change))
+        else if (exists) await io.err.write(STILL_CONNECTED)
+        else if ((await revokedSubjects(client)).includes(change.subject)) await io.err.write(HEIR)
       })
       await printStatus(io, false, `${verb}d user ${name}`)
     })
@@ -106,8 +125,8 @@ async function mechanismsOf(client: Client, name: string): Promise<number[]> {
 
 const mechanismName = (code: number): string => scramMechanism(code)?.name ?? 'unknown'
 
-const noSuchUser = (name: string): OperatingError =>
-  new OperatingError('absent', `There is no user ${name}; see 'stratalog user list'`)
+const noSuchUser = (name: string, more = ''): OperatingError =>
+  new OperatingError('absent', `There is no user ${name}; see 'stratalog user list'${more}`)
 
 function listCommand(io: Io): Command {
   return withListing(new Command('list'))
@@ -128,9 +147,11 @@ function listCommand(io: Io): Command {
 
 function deleteCommand(io: Io): Command {
   return withBootstrap(new Command('delete'))
-    .description("delete a user's password; ACLs, roles, tokens and certificates remain")
+    .description('delete and revoke a user that has a password; ACLs and roles remain')
     .argument('<name>')
-    .action(async (name: string, flags: ClientFlags) => {
+    .option('--password-only', "leave the user's certificates, tokens and API keys in force")
+    .action(async (name: string, flags: ClientFlags & { readonly passwordOnly?: true }) => {
+      const keepsAccess = flags.passwordOnly === true
       const target = await resolveTarget(flags)
       const login = await target.security.login?.()
       if (login !== undefined && 'user' in login && login.user === name) {
@@ -138,26 +159,26 @@ function deleteCommand(io: Io): Command {
       }
       await withClient(target, io, async (client) => {
         const mechanisms = await mechanismsOf(client, name)
-        if (mechanisms.length === 0) throw noSuchUser(name)
+        if (mechanisms.length === 0) throw noSuchUser(name, WITHOUT_PASSWORD)
         // The broker keeps the last credential of the last super user. Make that the default one.
         for (const mechanism of mechanisms.sort((a, b) => b - a)) {
           const deletions = [{ name, mechanism }]
           const credential = `the ${mechanismName(mechanism)} password of ${name}`
-          const { results } = await client.callAny(alterUserScramCredentials, { deletions })
+          const { results } = await client.callAny(alterUserScramCredentials, {
+            deletions,
+            keepsAccess,
+          })
           for (const one of results) check(one.errorCode, `Cannot delete ${name}`, one.errorMessage)
           await printStatus(io, false, `deleted ${credential}`)
         }
-        await noteRemainingLogins(io, client, name)
+        if (!keepsAccess) await io.err.write(await confirmRevoked(client, name))
       })
     })
 }
 
-/** As in Kafka, connections and delegation tokens outlive the password. */
-async function noteRemainingLogins(io: Io, client: Client, name: string): Promise<void> {
-  await io.err.write(`note: open connections of ${name} last until they authenticate again\n`)
-  const { tokens } = await client.callAny(describeDelegationToken, { owners: null })
-  for (const { tokenId, principalName } of tokens) {
-    if (principalName !== name) continue
-    await io.err.write(`warning: a token still logs in; run 'stratalog token expire ${tokenId}'\n`)
-  }
-}
+/** The deletion has revoked the user, unless a broker is old or cut off. Returns that warning. */
+const confirmRevoked = (client: Client, name: string): Promise<string> =>
+  changeAccess(client, { action: 'revoke', subject: userPrincipal(name) }).catch(
+    (error: unknown) =>
+      `warning: connections, tokens and certificates may go on. ${asError(error).message}\n`,
+  )

@@ -41,7 +41,7 @@ export async function watch(
     // A Worker passes the body on without running code for each event.
     if (!ok || body === null || deps.isolated === true) return relayedStream(context, response)
     try {
-      return tail.serve(context, relayOpener(body))
+      return tail.serve(context, relayOpener(body, callerOf(context)))
     } catch (error) {
       await body.cancel()
       throw error

@@ -116,6 +116,16 @@ test('A link logs in with a certificate', async () => {
   await holds(west, 'audits', 'a\n')
 })
 
+test("A link's login ends with its revocation, and the link says so", async () => {
+  const admin = '--profile ~/secure/admin/profile.yaml'
+  const key = (await east.ok(`secure revoke mirror --dir ~/secure ${admin}`)).split(' ')[1]
+  await east.ok('produce audits', { input: ['b\n'] })
+  await eventually('link status mtls').toContain('problem')
+  await holds(west, 'audits', 'a\n')
+  await east.ok(`user admit ${key?.trim()}`)
+  await holds(west, 'audits', 'a\nb\n')
+})
+
 test('A new address gets only credentials that are given again', async () => {
   const moved = `${from},127.0.0.1:${west.port}`
   for (const name of ['dr', 'mtls'])

@@ -1,0 +1,81 @@
+// Decides whether a Kafka connection may go on. A login lasts only as long as its credential, and
+// only until its principal is revoked or disconnected. The listener asks after each change of the
+// security metadata and once a second, so requests pay nothing for this.
+import { assert } from '../../base/assert.ts'
+import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
+import { AWAIT_IMAGE } from '../../cluster/member/methods.ts'
+import { isRevoked, revocationOf } from '../../cluster/security/revoked.ts'
+import { hasExpired } from '../../cluster/security/tokens.ts'
+import type { Reach } from '../../ports/admin/security.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { principalName, type Identity } from '../../security/identity.ts'
+import type { CertificateTerms } from '../../security/tls/subject.ts'
+
+const REACH_MS = 2000
+
+/** The reason that operators get for a login of a revoked user. */
+export const USER_REVOKED = 'the user is revoked; see "stratalog user revoked"'
+
+/** The state of a principal at its login. */
+interface Login {
+  readonly revocation: string | undefined
+  readonly hasPassword: boolean
+}
+
+/** The logins of one broker's connections. */
+export class Sessions {
+  readonly #member: Pick<ClusterMember, 'image' | 'peers'>
+  readonly #clock: Clock
+  readonly #logins = new WeakMap<Identity, Login>()
+
+  constructor(member: Pick<ClusterMember, 'image' | 'peers'>, clock: Clock) {
+    this.#member = member
+    this.#clock = clock
+  }
+
+  /** Notes a login. */
+  begin(identity: Identity): void {
+    const { security } = this.#member.image()
+    const { principal, mechanism, tokenId } = identity
+    const isStored = security.credentials.has(principalName(principal))
+    this.#logins.set(identity, {
+      revocation: revocationOf(security, principal),
+      hasPassword: isStored && tokenId === null && /^(PLAIN|SCRAM)/.test(mechanism),
+    })
+  }
+
+  /** Returns the reason why a login has ended, or null. */
+  endOf(identity: Identity & Partial<CertificateTerms>): string | null {
+    const { principal, mechanism, tokenId, certificateKey, expiresAtMs = Infinity } = identity
+    if (mechanism === 'none') return null
+    const login = this.#logins.get(identity)
+    assert(login !== undefined, 'Each authenticated connection can be revoked')
+    const { security } = this.#member.image()
+    if (revocationOf(security, principal) !== login.revocation)
+      return "an administrator has changed the user's access"
+    if (login.hasPassword)
+      return security.credentials.has(principalName(principal)) ? null : 'the password is deleted'
+    if (tokenId !== null) {
+      const token = security.tokens.get(tokenId)
+      return token && !hasExpired(token, this.#clock.wallMs()) ? null : 'the token has expired'
+    }
+    if (isRevoked(security, principal)) return USER_REVOKED
+    if (certificateKey === undefined) return null
+    if (isRevoked(security, certificateKey)) return 'the certificate is revoked; issue a new one'
+    return this.#clock.wallMs() < expiresAtMs ? null : 'the certificate has expired; renew it'
+  }
+
+  /** Finds the brokers that may still lack this broker's metadata. */
+  async reach(): Promise<Reach> {
+    const { peers } = this.#member
+    const image = this.#member.image()
+    const deadlineMs = this.#clock.monotonicMs() + REACH_MS
+    const ids = image.brokers().flatMap(({ id }) => (id === peers.selfId ? [] : id))
+    const answers = await Promise.allSettled(
+      ids.map((id) => peers.call(AWAIT_IMAGE, id, { version: image.version }, { deadlineMs })),
+    )
+    return {
+      unconfirmed: ids.filter((id, at) => answers[at]?.status !== 'fulfilled' || !image.isLive(id)),
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// Decides an administrator's request to end or restore a subject's access. See revoked.ts.
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import type { AccessChange } from '../../ports/admin/security.ts'
+import { ANONYMOUS, KEY_PREFIX, principalName } from '../../security/identity.ts'
+import { HISTORY_LEVEL, SECURITY_FEATURE, firstUseFault, hasLevel } from '../decide/features.ts'
+import type { Decision } from '../decision.ts'
+import type { ClusterImage } from '../image.ts'
+import { alterCredentials, type CredentialRules } from './credentials.ts'
+import { REVOKED, endingRecords } from './revoked.ts'
+
+/** Keeps out the brokers that would ignore a revocation. */
+const FEATURE = { ...SECURITY_FEATURE, level: HISTORY_LEVEL }
+const SUBJECT = new RegExp(`^(User:(?!\\*$).{1,1000}|${KEY_PREFIX}[0-9a-f]{64})$`, 's')
+
+/** Applies a change in one entry. Throws a KafkaError. */
+export function alterAccess(
+  image: ClusterImage,
+  { action, subject }: AccessChange,
+  rules: CredentialRules & { readonly finalizesFeatures: boolean },
+): Decision<null> {
+  if (!SUBJECT.test(subject) || subject === ANONYMOUS) {
+    const text = `Name one user as User:NAME, or a certificate as ${KEY_PREFIX}SHA256.`
+    throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
+  }
+  if (action === 'admit')
+    return { entries: [[{ kind: 'secret', name: REVOKED + subject, value: null }]], result: null }
+  const isReady = hasLevel(image, FEATURE.level)
+  const fault = isReady ? null : firstUseFault(image, FEATURE, rules.finalizesFeatures)
+  if (fault !== null) {
+    const text = `Not all brokers would enforce this: ${fault}. Until then, deny it with an ACL.`
+    throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, text)
+  }
+  const user = principalName(subject)
+  const deletes = action === 'revoke' && !subject.startsWith(KEY_PREFIX)
+  const mechanisms = (deletes ? image.security.credentials.get(user)?.keys() : null) ?? []
+  const deletions = Array.from(mechanisms, (mechanism) => ({ user, mechanism, credential: null }))
+  const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: true })
+  const failed = deleted.result.find(({ code }) => code !== ErrorCode.NONE)
+  if (failed !== undefined) throw new KafkaError(failed.code, failed.message ?? '')
+  const records = endingRecords(image.security, new Set([subject]), action === 'revoke')
+  const entry = [...deleted.entries.flat(), ...records]
+  return { entries: isReady ? [entry] : [[FEATURE], entry], result: null }
+}

@@ -1,0 +1,53 @@
+// The cluster's record of ended access. A subject is a principal, or the key of a certificate.
+//
+// The cluster deletes the credentials that it stores: passwords and delegation tokens. It cannot
+// delete certificates, a provider's tokens, API keys or the users in a broker's settings, so it
+// refuses those until the subject is admitted again. A new password therefore revives none of them.
+//
+// The entries are secrets of the metadata, because gateways of every release can decode those.
+import type { SecurityImage } from './security-image.ts'
+import type { SecurityRecord, StoredToken } from './security-records.ts'
+
+/** The prefix of an entry. Its value is a serial number, and REFUSED while the subject is. */
+export const REVOKED = 'revoked/'
+const REFUSED = ' refused'
+
+/** Returns a value that changes whenever the subject's connections must end. */
+export const revocationOf = ({ secrets }: SecurityImage, subject: string): string | undefined =>
+  secrets.get(REVOKED + subject)
+
+/** Whether the subject's credentials from outside the cluster are refused. */
+export const isRevoked = (security: SecurityImage, subject: string): boolean =>
+  revocationOf(security, subject)?.endsWith(REFUSED) === true
+
+/** Returns the revoked subjects, sorted. */
+export const revokedSubjects = (security: SecurityImage): string[] =>
+  [...security.secrets.keys()]
+    .flatMap((name) => (name.startsWith(REVOKED) ? name.slice(REVOKED.length) : []))
+    .filter((subject) => isRevoked(security, subject))
+    .sort()
+
+/** Returns the principals that may describe, renew and expire a token. Each can read its HMAC. */
+export const managersOf = (token: StoredToken): string[] => [
+  token.owner,
+  token.requester,
+  ...token.renewers,
+]
+
+/** Ends the connections and delegation tokens of subjects. With `refuses`, it revokes them too. */
+export function endingRecords(
+  security: SecurityImage,
+  subjects: ReadonlySet<string>,
+  refuses: boolean,
+): SecurityRecord[] {
+  const records = Array.from(subjects, (subject): SecurityRecord => {
+    const serial = Number.parseInt(revocationOf(security, subject) ?? '0') + 1
+    const state = refuses || isRevoked(security, subject) ? REFUSED : ''
+    return { kind: 'secret', name: REVOKED + subject, value: `${serial}${state}` }
+  })
+  for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
+    if (managersOf(token).some((manager) => subjects.has(manager)))
+      records.push({ kind: 'removeToken', tokenId: token.tokenId })
+  }
+  return records
+}

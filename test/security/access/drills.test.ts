@@ -1,0 +1,34 @@
+// Runs the drills of access, and checks that they find a deliberate bug in each rule.
+// ACCESS_SEEDS sets the number of seeds.
+import { expect, test, vi } from 'vitest'
+import { loadMutant } from '../../mutants/load.ts'
+import * as drills from './drills.ts'
+
+vi.setConfig({ testTimeout: 120_000 })
+
+const SEEDS = Array.from({ length: Number(process.env['ACCESS_SEEDS'] ?? 2) }, (_, at) => at + 1)
+
+test.each(SEEDS)('A revocation holds through partitions and restarts, seed %i', (seed) =>
+  expect(drills.revocationDrill(seed)).resolves.toBeUndefined(),
+)
+
+test.each(SEEDS)('The cluster keeps one policy, seed %i', (seed) =>
+  expect(drills.policyDrill(seed)).resolves.toBeUndefined(),
+)
+
+test.each([
+  [
+    'revocationDrill',
+    'broker/security/sessions',
+    'if (revocationOf(',
+    'if (false && revocationOf(',
+  ],
+  ['revocationDrill', 'cluster/security/credentials', 'rules.keepsAccess !== true', 'false'],
+  ['revocationDrill', 'cluster/security/revoked', 'subjects.has(manager)', 'false'],
+  ['policyDrill', 'cluster/security/policies', 'own.version > version', 'own.version >= version'],
+  ['policyDrill', 'broker/admin/users', 'demandGuarded(this.#actor)', ''],
+] as const)('%s finds a bug in %s', async (drill, name, find, replace) => {
+  const edit = { file: `src/${name}.ts`, find, replace }
+  const mutant = await loadMutant<typeof drills>('test/security/access/drills.ts', [edit])
+  await expect(mutant[drill](1)).rejects.toThrow(/INV-13[23]/)
+})

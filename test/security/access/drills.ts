@@ -1,0 +1,116 @@
+// Seeded drills of the two rules of access on a simulated cluster. Each throws if its rule breaks.
+import { Api } from '../../broker/authorization/secured.ts'
+import { succeeded } from '../../simulator/client.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
+import { as, logIn, Peer, upsertion } from '../sasl/peer.ts'
+
+const sasl = (id: number) => ({
+  listeners: `SASL_PLAINTEXT://b${id}:9092`,
+  'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256',
+  'listener.name.sasl_plaintext.plain.sasl.jaas.config':
+    'PlainLoginModule required user_admin="listed" user_ann="listed";',
+  'delegation.token.secret.key': 'k'.repeat(32),
+})
+const GUARDED = { 'authorizer.class.name': 'StandardAuthorizer', 'super.users': 'User:admin' }
+const listed = (user: string) => ({ ...as(user, 'listed'), mechanism: 'PLAIN' }) as const
+
+function check(holds: boolean, text: string): void {
+  if (!holds) throw new Error(text)
+}
+
+/** INV-132: a connection ends with its user's revocation, and no earlier credential returns. */
+export const revocationDrill = (seed: number): Promise<void> =>
+  SimCluster.run({ seed, settings: (id) => ({ ...sasl(id), ...GUARDED }) }, async (cluster) => {
+    const prng = cluster.prng.fork()
+    const ids = cluster.machines.map(({ id }) => id)
+    for (let round = 0; round < 6; round++) {
+      const [here, away] = [1 + (round % 3), 1 + ((round + 1 + prng.below(2)) % 3)]
+      const admin = await logIn(cluster, listed('admin'), here)
+      const alter = async (action: string) =>
+        succeeded(await admin.call(Api.alterAccess, { action, subject: 'User:ann' }))
+      const setPassword = async (password: string): Promise<void> => {
+        const upsertions = [await upsertion(as('ann', password))]
+        succeeded((await admin.call(Api.alterUserScramCredentials, { upsertions })).results[0])
+      }
+      await alter('admit')
+      await setPassword(`${round}`)
+      const thief = await logIn(cluster, as('ann', `${round}`), away)
+      await alter('disconnect')
+      check(!(await thief.isServed()), 'INV-132: a connection outlives its disconnection')
+      const own = await logIn(cluster, as('ann', `${round}`))
+      const { tokenId, hmac } = succeeded(await own.call(Api.createDelegationToken, {}))
+      const token = { ...as(tokenId, Buffer.from(hmac).toString('base64')), isToken: true }
+      const logins = [as('ann', `${round}`), listed('ann'), token]
+      const peers = await Promise.all(
+        ids.flatMap((id) => logins.map((login) => logIn(cluster, login, id))),
+      )
+      const isCut = prng.chance(0.6)
+      if (isCut) cluster.isolate([away])
+      await cluster.sleep(prng.below(5000))
+      check(await own.isServed(), 'INV-132: a valid connection has ended')
+      if (prng.chance(0.5)) {
+        const { unconfirmed } = await alter('revoke')
+        check(unconfirmed.includes(away) === isCut, 'INV-132: the answer misses a cut-off broker')
+      } else
+        await admin.call(Api.alterUserScramCredentials, {
+          deletions: [{ name: 'ann', mechanism: 1 }],
+        })
+      await setPassword('next')
+      cluster.heal()
+      await cluster.sleep(5000)
+      for (const peer of peers) check(!(await peer.isServed()), 'INV-132: a connection goes on')
+      cluster.machine(away).powerCut()
+      await cluster.startAll()
+      for (const login of logins) {
+        const { errorCode } = await new Peer(cluster, away).authenticate(login)
+        check(errorCode !== 0, 'INV-132: an earlier credential logs in')
+      }
+    }
+  })
+
+/** INV-133: security switches on one broker at a time, and weakens only with a higher version. */
+export const policyDrill = (seed: number): Promise<void> =>
+  SimCluster.run({ seed, settings: sasl }, async (cluster) => {
+    const prng = cluster.prng.fork()
+    const restart = async (id: number, settings: object): Promise<string> => {
+      const machine = cluster.machine(id)
+      if (cluster.running.includes(machine)) await machine.stop()
+      Object.assign(
+        machine.settings,
+        GUARDED,
+        { 'allow.everyone.if.no.acl.found': 'false' },
+        settings,
+      )
+      return machine.start().then(() => '', String)
+    }
+    const starts = async (id: number, settings = {}): Promise<void> => {
+      const refusal = await restart(id, settings)
+      check(refusal === '', `INV-133: ${refusal}`)
+    }
+    const open = { 'authorizer.class.name': '' }
+    for (const settings of [{}, open, {}]) await starts(1, settings)
+    await starts(2, open)
+    const ann = await logIn(cluster, listed('ann'), 2)
+    const upsertions = [await upsertion(as('admin'))]
+    const { results } = await ann.call(Api.alterUserScramCredentials, { upsertions })
+    check(results[0]?.errorCode !== 0, 'INV-133: an open broker sets a password for the others')
+    const { problems } = await cluster.machine(1).broker.probes.verdict()
+    const weak = problems.filter(({ kind }) => kind === 'authorization').map(({ broker }) => broker)
+    check(weak.sort().join() === '2,3', 'INV-133: the health omits a weaker broker')
+    for (const id of [2, 3]) await starts(id)
+    const weaker = [
+      open,
+      { 'super.users': 'User:admin;User:ann' },
+      { 'allow.everyone.if.no.acl.found': 'true' },
+    ]
+    for (const [version, settings] of weaker.entries()) {
+      const [id, [name = '']] = [1 + prng.below(3), Object.keys(settings)]
+      check(
+        (await restart(id, settings)).includes(name),
+        `INV-133: a broker starts despite ${name}`,
+      )
+      const raised = { ...settings, 'security.policy.version': `${version + 1}` }
+      for (const each of [id, id, 1, 2, 3]) await starts(each, raised)
+      for (const each of [1, 2, 3]) await starts(each)
+    }
+  })
