@@ -34,6 +34,7 @@ import { sessionRoute } from './routes/session.ts'
 import { tailRoutes } from './routes/tail.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { searchRoutes } from './search/routes.ts'
+import { signOnRoutes } from './sign-on/routes.ts'
 import { STREAM_OPERATIONS } from './streams/description.ts'
 import { streamRoutes } from './streams/routes.ts'
 import { isSocketUpgrade } from './tail/socket.ts'
@@ -135,7 +136,9 @@ export function createGateway(deps: GatewayDeps): Gateway {
   if (guard !== null) app.use(keepPrivate)
   mount(app, [...routes, ...(deps.internalRoutes ?? [])], guard)
   app.route('/', streamRoutes(deps))
-  const operations = [...routes, ...STREAM_OPERATIONS]
+  const signOn = signOnRoutes(deps)
+  for (const route of signOn) app.on(route.method, route.path, (context) => route.handle(context))
+  const operations = [...routes, ...signOn, ...STREAM_OPERATIONS]
   mountOpenapi(app, operations)
   mountPages(app, operations, deps)
   return Object.assign(app, { direct: directRouter(deps, tables) })

@@ -127,6 +127,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   ioredis: ['adapters'],
   jose: ['edge', 'src/security'],
   hono: ['src/broker', 'edge', 'edge/entry', 'src/main.ts'],
+  oauth4webapi: ['edge', 'src/cli'],
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
   pkijs: ['src/cli', 'src/platform'],

@@ -1,0 +1,16 @@
+// Declares the part of oidc-provider that the tests use. The package has no types.
+declare module 'oidc-provider' {
+  import type { RequestListener } from 'node:http'
+
+  export class Provider {
+    constructor(issuer: string, configuration: object)
+    callback(): RequestListener
+    on(event: string, listener: () => void): void
+    use(
+      middleware: (
+        context: { path: string; body: unknown },
+        next: () => Promise<void>,
+      ) => Promise<void>,
+    ): void
+  }
+}
