@@ -5,7 +5,8 @@ import { followLocation } from './app/router.ts'
 import { startSession } from './app/session.ts'
 import { focusSearch } from './ui/index.ts'
 
-followLocation()
+// After a single sign-on the session restores the URL, so it starts first.
 startSession()
+followLocation()
 addEventListener('keydown', focusSearch)
 render(<App />, document.body.appendChild(document.createElement('div')))

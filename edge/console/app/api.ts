@@ -45,29 +45,34 @@ export interface RequestOptions {
   readonly allow?: readonly number[]
   /** Marks a POST that changes nothing. */
   readonly isRead?: boolean
+  /** Leaves out the session's credential. */
+  readonly isPublic?: boolean
 }
 
 /** The session's part in every request. */
 export const credentials: {
   /** Returns the headers that identify the person. */
   headers: () => Readonly<Record<string, string>>
+  /** Resolves once those headers are current. Throws an ApiError if they cannot be renewed. */
+  ready: () => Promise<void>
   /** Is called after a 401, before the request fails. */
   refused: (error: ApiError) => void
-} = { headers: () => ({}), refused: () => undefined }
+} = { headers: () => ({}), ready: () => Promise.resolve(), refused: () => undefined }
 
 /** Whether the last request failed to reach the server. */
 export const isAway: Store<boolean> = createStore(false)
 
 /** Sends a request. Throws an ApiError, or the signal's reason. Paths start with a slash. */
 export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
-  const { method = 'GET', query = {}, json, signal = null, allow = [] } = options
+  const { method = 'GET', query = {}, json, signal = null, allow = [], isPublic = false } = options
   // A browser would resolve such a name, and so send the request to another resource.
   if (/^[^?]*\/\.\.?([/?]|$)/.test(path)) {
     const detail = 'A URL cannot hold the names . and .., so use the command line.'
     throw new ApiError(400, { title: 'This name is out of reach', detail })
   }
   const type = json === undefined ? {} : { 'content-type': 'application/json' }
-  const headers = { ...credentials.headers(), ...type, ...options.headers }
+  if (!isPublic) await credentials.ready()
+  const headers = { ...(!isPublic && credentials.headers()), ...type, ...options.headers }
   const body = json === undefined ? (options.body ?? null) : JSON.stringify(json)
   const target = `.${path}${queryText(query)}`
   // Under the page's own policy some browsers send `Origin: null`, which the gateway refuses.

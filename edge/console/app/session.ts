@@ -3,9 +3,11 @@
 // It passes through the tab's storage only during a reload, because browsers save that to disk.
 import { toBase64 } from '../../../src/base/base64.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
-import { api, ApiError, credentials, type RequestOptions } from './api.ts'
+import { notAccepted, phaseOf, REFRESH_PAUSE_MS, type HeldTokens } from '../../sign-on/tokens.ts'
+import { api, ApiError, asApiError, credentials, type RequestOptions } from './api.ts'
 import { reloadAll } from './hooks.ts'
 import { adoptRights } from './rights.ts'
+import { refreshed, returnFromProvider, signOnError, signOut, take } from './sign-on.ts'
 import { createStore, useStore, type Store } from './store.ts'
 
 const STORAGE_KEY = 'stratalog-login'
@@ -20,8 +22,16 @@ export type Login =
 export const session: Store<Session | null> = createStore<Session | null>(null)
 /** Whether the server has refused the current credential, or the lack of one. */
 export const isRefused: Store<boolean> = createStore(false)
+/** Whether the page waits for a sign-out, and so must show no data. */
+export const isLeaving: Store<boolean> = createStore(false)
 
 let authorization: string | null = null
+/** The source of `authorization` after a single sign-on. */
+let tokens: HeldTokens | null = null
+/** The refresh that runs, or that failed a moment ago. A refresh token may be used only once. */
+let renewal: Promise<void> | null = null
+/** Holds back all requests while a sign-on or sign-out is under way. */
+let transition: Promise<void> = Promise.resolve()
 let isChecking = false
 
 /** Returns the session. It is null only outside of the SessionGate. */
@@ -33,6 +43,7 @@ export const hasLogin = (): boolean => authorization !== null
 /** Connects requests to the session, and resumes it after a reload. */
 export function startSession(): void {
   credentials.headers = () => (authorization === null ? {} : { authorization })
+  credentials.ready = ready
   credentials.refused = () => {
     if (isChecking || isRefused.get()) return
     // The refused request may be older than the credential, so the session decides.
@@ -42,16 +53,20 @@ export function startSession(): void {
       .finally(() => (isChecking = false))
   }
   try {
-    const [savedMs, saved = null] = sessionStorage.getItem(STORAGE_KEY)?.split('\n') ?? []
-    sessionStorage.removeItem(STORAGE_KEY)
-    if (Date.now() - Number(savedMs) < HANDOVER_MS_MAX) authorization = saved
+    const [savedMs, saved = null, held = 'null'] = take(STORAGE_KEY)?.split('\n') ?? []
+    if (Date.now() - Number(savedMs) < HANDOVER_MS_MAX)
+      use(saved, JSON.parse(held) as HeldTokens | null)
   } catch {
     // The browser forbids storage, so a reload ends the session.
     return
   }
+  transition = finishSignOn().catch((error: unknown) => signOnError.set(asApiError(error)))
   const handOver = (): void => {
-    if (authorization === null || isRefused.get()) return
-    sessionStorage.setItem(STORAGE_KEY, `${Date.now()}\n${authorization}`)
+    if (authorization === null || isRefused.get() || isLeaving.get()) return
+    sessionStorage.setItem(
+      STORAGE_KEY,
+      `${Date.now()}\n${authorization}\n${JSON.stringify(tokens)}`,
+    )
   }
   // Only `pageswap` tells a reload from a tab that closes.
   if ('PageSwapEvent' in window) {
@@ -59,6 +74,45 @@ export function startSession(): void {
       if (activation?.navigationType === 'reload') handOver()
     })
   } else addEventListener('pagehide', ({ persisted }) => persisted || handOver())
+}
+
+function use(header: string | null, held: HeldTokens | null = null): void {
+  authorization = header
+  tokens = held
+  renewal = null
+}
+
+async function finishSignOn(): Promise<void> {
+  const held = await returnFromProvider()
+  if (held !== null) await logIn(held, held)
+}
+
+async function ready(): Promise<void> {
+  await transition
+  const phase = tokens === null ? 'fresh' : phaseOf(tokens, Date.now())
+  if (phase === 'expired') await renew()
+  else if (phase === 'due') renew().catch(() => undefined)
+}
+
+/** Throws while the provider is unavailable. After its refusal the session ends with the token. */
+function renew(): Promise<void> {
+  const old = tokens
+  if (old?.refreshToken === undefined) return Promise.resolve()
+  return (renewal ??= refreshed(old).then(
+    (held) => {
+      if (tokens === old) use(headerOf(held), held)
+    },
+    (cause: unknown) => {
+      if (tokens !== old) return
+      const error = asApiError(cause)
+      if (error.type.endsWith('sign-on')) {
+        signOnError.set(error)
+        return use(authorization, { ...old, refreshToken: undefined })
+      }
+      setTimeout(() => tokens === old && (renewal = null), REFRESH_PAUSE_MS)
+      throw new ApiError(503, { title: 'Your login cannot be renewed now', detail: error.message })
+    },
+  ))
 }
 
 /** Returns null if the server refuses the credential. */
@@ -75,11 +129,24 @@ function adopt(confirmed: Session): void {
 
 /** Asks the server whether the credential is still valid, and for its current rights. */
 export async function checkSession(signal?: AbortSignal): Promise<void> {
-  const asked = authorization
-  const answer = await sessionOf({ signal })
-  if (asked !== authorization) return
+  let answer = await currentSession(signal)
+  if (answer === null && tokens?.refreshToken !== undefined) {
+    // The provider may have withdrawn the key of a token that has not expired.
+    await renew()
+    answer = await currentSession(signal)
+    if (answer !== null) reloadAll()
+  }
   if (answer === null) isRefused.set(true)
   else adopt(answer)
+}
+
+/** Asks again if the credential was replaced meanwhile. */
+async function currentSession(signal: AbortSignal | undefined): Promise<Session | null> {
+  await ready()
+  const asked = authorization
+  const answer = await sessionOf({ signal, headers: credentials.headers(), isPublic: true })
+  const isOutdated = asked !== authorization && (answer === null || tokens === null)
+  return isOutdated ? currentSession(signal) : answer
 }
 
 function headerOf(login: Login): string {
@@ -88,20 +155,21 @@ function headerOf(login: Login): string {
 }
 
 /** Replaces the credential if the server accepts the new one. Throws an ApiError otherwise. */
-export async function logIn(login: Login): Promise<void> {
+export async function logIn(login: Login, held: HeldTokens | null = null): Promise<void> {
   const header = headerOf(login)
   // `fetch` throws for a header with other characters.
   const answer = /^[ -~]+$/.test(header)
-    ? await sessionOf({ headers: { authorization: header } })
+    ? await sessionOf({ headers: { authorization: header }, isPublic: true })
     : null
   if (answer === null) {
     const detail =
       'token' in login
         ? 'The key or token is unknown, or has expired.'
         : 'The user name or the password is wrong.'
-    throw new ApiError(401, { title: 'Login failed', detail })
+    throw new ApiError(401, { title: 'Login failed', detail: held ? notAccepted(held) : detail })
   }
-  authorization = header
+  use(header, held)
+  signOnError.set(undefined)
   adopt(answer)
   reloadAll()
 }
@@ -115,6 +183,17 @@ export function followPassword(user: string, password: string): void {
 
 /** Forgets the credential. The reload also drops all data that the page has loaded. */
 export function logOut(): void {
-  authorization = null
-  location.reload()
+  const [held, running] = [tokens, renewal]
+  if (held === null) {
+    use(null)
+    return location.reload()
+  }
+  transition = new Promise(() => undefined)
+  isLeaving.set(true)
+  // A refresh that runs replaces the token to revoke.
+  void Promise.allSettled([running]).then(() => {
+    const last = tokens ?? held
+    use(null)
+    return signOut(last)
+  })
 }

@@ -61,6 +61,8 @@ export class Search {
     const query = { ...this.#query, limit: PAGE_HITS, resume: before.next }
     for await (const text of linesOf(this.#path, query, signal)) {
       const line = JSON.parse(text) as SearchLine
+      // A stream ends with its token, and the session may have a newer one.
+      if ('problem' in line && line.problem.status === 401) throw interrupted()
       if ('problem' in line) throw new ApiError(line.problem.status, line.problem)
       if ('hit' in line) {
         this.rows.add([line.hit])

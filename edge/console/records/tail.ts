@@ -156,6 +156,8 @@ export class Tail {
       if (line === '' || line.startsWith('event: ')) name = line.slice(7)
       if (!line.startsWith('data: ')) continue
       const data = JSON.parse(line.slice(6)) as TailEvent & Record<string, unknown>
+      // A stream ends with its token, and the session may have a newer one.
+      if (name === 'problem' && String(data['type']).endsWith('unauthenticated')) return
       // The next request gets the real status.
       if (name === 'problem') throw new ApiError(503, data)
       this.#take(name, data)

@@ -3,8 +3,11 @@
 import { Fragment, type ComponentChildren, type JSX } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { principalName } from '../../../src/security/identity.ts'
+import { api, asApiError } from '../app/api.ts'
 import { useAction, useLoad } from '../app/hooks.ts'
-import { checkSession, hasLogin, isRefused, logIn, logOut, useSession } from '../app/session.ts'
+import { checkSession, hasLogin, isLeaving, isRefused } from '../app/session.ts'
+import { logIn, logOut, useSession } from '../app/session.ts'
+import { leaveForProvider, signOnError } from '../app/sign-on.ts'
 import { useStore } from '../app/store.ts'
 import { Button, ErrorNotice, Failure, Icon, Loading, Logo, Notice } from '../ui/index.ts'
 import { Segmented, TextField, cut } from '../ui/index.ts'
@@ -23,6 +26,7 @@ export function SessionGate({ children }: { readonly children: ComponentChildren
     const timer = leftMs > 0 && leftMs < CHECK_MS ? setTimeout(reload, leftMs + 100) : undefined
     return () => clearTimeout(timer)
   }, [session])
+  if (useStore(isLeaving)) return <Loading />
   if (session !== null) {
     return (
       <>
@@ -88,6 +92,13 @@ function LoginForm(props: { title: string; children?: ComponentChildren }): JSX.
   const { run, isBusy, error } = useAction(() =>
     logIn(kind === 'token' ? { token } : { user, password }),
   )
+  const provider = useLoad('sign-on', (signal) =>
+    api<{ issuer: string }>('/v1/sign-on', { signal, isPublic: true }),
+  ).data
+  const signOn = useAction(() => {
+    signOnError.set(undefined)
+    return leaveForProvider().catch((cause: unknown) => signOnError.set(asApiError(cause)))
+  })
   const form = useRef<HTMLFormElement>(null)
   useEffect(() => {
     const fields = [...(form.current?.querySelectorAll('input') ?? [])]
@@ -104,6 +115,15 @@ function LoginForm(props: { title: string; children?: ComponentChildren }): JSX.
         <Logo /> {props.title}
       </h1>
       {isKnown && <p class="quiet">Log in again to continue where you were.</p>}
+      <ErrorNotice error={useStore(signOnError)} />
+      {provider && (
+        <>
+          <Button kind="primary" busy={signOn.isBusy} onClick={signOn.run} title={provider.issuer}>
+            Continue with single sign-on
+          </Button>
+          <p class="quiet or">or</p>
+        </>
+      )}
       <Segmented label="Credential" options={KINDS} value={kind} onChange={setKind} />
       {kind === 'password' ? (
         <>
@@ -135,7 +155,7 @@ function LoginForm(props: { title: string; children?: ComponentChildren }): JSX.
         <Notice tone="warn">This page does not use HTTPS, so others can read what you send.</Notice>
       )}
       <ErrorNotice error={error} />
-      <Button type="submit" kind="primary" busy={isBusy}>
+      <Button type="submit" kind={provider ? 'normal' : 'primary'} busy={isBusy}>
         Log in
       </Button>
       {props.children}
@@ -146,7 +166,8 @@ function LoginForm(props: { title: string; children?: ComponentChildren }): JSX.
 /** Names the person at the end of the navigation. */
 export function Account(): JSX.Element | null {
   const { principal = null, mechanism } = useSession() ?? {}
-  const [isAsking, setAsking] = useState(false)
+  // A server that serves anonymous clients shows no login form that could tell of a failure.
+  const [isAsking, setAsking] = useState(signOnError.get() !== undefined)
   if (principal === null) return null
   const name = mechanism === 'none' ? 'Anonymous' : cut(principalName(principal))
   return (

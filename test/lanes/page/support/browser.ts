@@ -27,7 +27,10 @@ export function launch(): Promise<Browser> {
 }
 
 /** Opens `place`, such as `#/topics`, in a fresh profile. The page is closed after the test. */
-export async function openPage(server: { readonly url: string }, place = ''): Promise<Page> {
+export async function openPage(
+  server: { readonly url: string; readonly provider?: string },
+  place = '',
+): Promise<Page> {
   const context = await (
     await (browser ??= launch())
   ).newContext({
@@ -47,6 +50,7 @@ export async function openPage(server: { readonly url: string }, place = ''): Pr
   })
   page.on('request', (request) => {
     const { origin, protocol } = new URL(request.url())
+    if (origin === server.provider) return
     if (origin !== server.url && protocol !== 'data:') complaints.push(`Requested ${request.url()}`)
   })
   await page.goto(`${server.url}/${place}`)
