@@ -7,6 +7,7 @@ import { dirname, resolve } from 'node:path'
 import { UsageError } from '../base/errors.ts'
 import type { ClientSecurity } from './client/connection.ts'
 import type { ClientTls } from './client/dial.ts'
+import { kafkaAddresses, savedToken } from './sign-on/saved.ts'
 import { readSecret, readText } from './text-files.ts'
 import { hostPort, oneOf } from './values.ts'
 import type { HostPort } from './values.ts'
@@ -54,8 +55,23 @@ const PATH_KEY = /^tls-|-file$/
 const LOGIN_FLAGS: readonly string[] = ['user', 'passwordFile', 'mechanism', 'tokenId', 'tokenFile']
 const SCRAM = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 
-/** Reads the profile and the files that it or the flags name. Throws UsageError. */
+/** Whether the target has an identity, which then takes precedence over a saved login. */
+export const hasCredentials = ({ security }: Target): boolean =>
+  (security.login ?? security.tls?.cert) !== undefined
+
+/** Like `resolveFlags`, but falls back to the login that is saved for the bootstrap brokers. */
 export async function resolveTarget(given: ClientFlags): Promise<Target> {
+  const target = await resolveFlags(given)
+  if (hasCredentials(target)) return target
+  const { tls } = target.security
+  const token = await savedToken(kafkaAddresses(target.bootstrap, tls))
+  if (token === null) return target
+  const login = async () => ({ mechanism: 'OAUTHBEARER', token: await token() }) as const
+  return { ...target, security: { tls, login, isSaved: true } }
+}
+
+/** Reads the profile and the files that it or the flags name. Throws UsageError. */
+export async function resolveFlags(given: ClientFlags): Promise<Target> {
   const flags = { ...(await readProfile(given)), ...given }
   const addresses = (flags.bootstrap ?? '127.0.0.1:9092').split(',')
   return {

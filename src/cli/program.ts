@@ -64,6 +64,8 @@ const loaders: Readonly<Record<string, Loader>> = {
     const { limitsCommand } = await import('./commands/limits.ts')
     return new Command('bench').addCommand(limitsCommand(io))
   },
+  login: async (io) => (await import('./sign-on/commands.ts')).loginCommand(io),
+  logout: async (io) => (await import('./sign-on/commands.ts')).logoutCommand(io),
   secure: async (io) => (await import('./commands/security/secure.ts')).secureCommand(io),
   user: async (io) => (await import('./commands/security/user.ts')).userCommand(io),
   acl: async (io) => (await import('./commands/security/acl.ts')).aclCommand(io),

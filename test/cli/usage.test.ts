@@ -101,6 +101,8 @@ describe('help', () => {
         'consume',
         'audit',
         'bench',
+        'login',
+        'logout',
         'secure',
         'user',
         'acl',

@@ -35,6 +35,8 @@ export interface ClientSecurity {
   readonly tls?: ClientTls | undefined
   /** Returns the current SASL credentials. */
   readonly login?: (() => Promise<Login>) | undefined
+  /** Whether `login` is a person's saved single sign-on. */
+  readonly isSaved?: boolean
   /** Called whenever a quota delays the client. */
   readonly onThrottle?: () => void
 }
@@ -182,6 +184,7 @@ export class BrokerConnection {
         (operation, body) => this.#send(operation, this.#encode(operation, body)),
         await this.#security.login(),
         hostPortText(this.address),
+        this.#security.isSaved,
       )
       this.#loginDueMs = lifetimeMs > 0 ? performance.now() + lifetimeMs * SESSION_SHARE : Infinity
     } catch (error) {

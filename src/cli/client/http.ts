@@ -9,6 +9,7 @@ import { Transport, type ConnectOptions } from '../../client/transport.ts'
 import { withListing, type ListingFlags } from '../commands/common.ts'
 import type { Io } from '../io.ts'
 import type { Target } from '../profile.ts'
+import { httpAddress, SAVED_LOGIN_REFUSED, savedToken } from '../sign-on/saved.ts'
 import { hostPortText, oneOf } from '../values.ts'
 
 /** The flags of every table command. */
@@ -24,17 +25,19 @@ export interface Connection {
   readonly table: Table<unknown>
 }
 
+/** Creates `--url`. */
+export const httpUrlOption = (): Option =>
+  new Option('--url <url>', "a broker's HTTP port or a gateway (default: http://127.0.0.1:8080)")
+    .env('STRATALOG_URL')
+    .helpGroup('Connection:')
+
 /** Adds `--url`, the login flags and `--json`. */
 export const withUrl = (command: Command): Command =>
-  withListing(command).addOption(
-    new Option('--url <url>', "a broker's HTTP port or a gateway (default: http://127.0.0.1:8080)")
-      .env('STRATALOG_URL')
-      .helpGroup('Connection:'),
-  )
+  withListing(command).addOption(httpUrlOption())
 
 const LOGINS =
   'pass a valid --user and --password-file, or a key or token in --token-file. A certificate ' +
-  "needs the broker's listener.name.http.ssl.client.auth"
+  "needs the broker's listener.name.http.ssl.client.auth. For single sign-on, run 'stratalog login'"
 
 /** `JSON.rawJSON` is newer than the type library. */
 const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown }
@@ -46,7 +49,7 @@ export function exactNumbers(_: string, value: unknown, parsed?: { source?: stri
 }
 
 /** Without `--url`, a cluster with TLS is taken to have the ports that `secure init` assigns. */
-async function urlOf({ url, bootstrap, hasBootstrap, security }: Target): Promise<string> {
+export async function urlOf({ url, bootstrap, hasBootstrap, security }: Target): Promise<string> {
   if (url !== undefined) {
     if (/^https?:\/\//.test(url) && URL.canParse(url)) return url
     throw new UsageError('--url must look like http://127.0.0.1:8080')
@@ -69,22 +72,27 @@ async function loginOf({ security }: Target, url: string): Promise<Partial<Conne
   return { login }
 }
 
-/** Runs `work` with the options that reach the HTTP port, and words a failure to do so. */
+/**
+ * Runs `work` with the options that reach the HTTP port, and words a failure to do so. Flags
+ * without credentials get the login that is saved for the port. A target is used as it is.
+ */
 export async function withHttp<Result>(
-  flags: ListingFlags,
+  flags: ListingFlags | Target,
   io: Io,
   work: (options: ConnectOptions) => Promise<Result>,
 ): Promise<Result> {
-  const { resolveTarget } = await import('../profile.ts')
+  const { hasCredentials, resolveFlags } = await import('../profile.ts')
   const { trustingFetch } = await import('../../platform/http/trusting-fetch.ts')
-  const target = await resolveTarget(flags)
+  const target = 'security' in flags ? flags : await resolveFlags(flags)
   const url = await urlOf(target)
   const { ca, cert, key } = target.security.tls ?? {}
   if (cert !== undefined && ca === undefined) throw new UsageError('--tls-cert requires --tls-ca')
   if (target.security.tls !== undefined && !url.startsWith('https:')) {
     throw new UsageError('TLS needs a --url that starts with https://')
   }
-  const login = await loginOf(target, url)
+  const isGiven = 'security' in flags || hasCredentials(target)
+  const saved = isGiven ? null : await savedToken([httpAddress(url)])
+  const login = saved === null ? await loginOf(target, url) : { token: saved }
   const trusting = ca === undefined ? null : trustingFetch(ca, cert && key ? { cert, key } : {})
   const options = { url, ...login, ...(trusting && { fetch: trusting.fetch }) }
   try {
@@ -98,7 +106,8 @@ export async function withHttp<Result>(
     return await work(options)
   } catch (error) {
     if (error instanceof StratalogError && error.status === 401) {
-      throw new OperatingError('refused', `Cannot log in at ${url}: ${LOGINS}`, error)
+      const reason = saved === null ? LOGINS : SAVED_LOGIN_REFUSED
+      throw new OperatingError('refused', `Cannot log in at ${url}: ${reason}`, error)
     }
     throw error
   } finally {

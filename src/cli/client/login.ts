@@ -7,6 +7,7 @@ import { createHashing } from '../../platform/hashing.ts'
 import { saslClient } from '../../security/sasl/client.ts'
 import type { Login } from '../../security/sasl/client.ts'
 import type { Input } from '../../wire/schema.ts'
+import { SAVED_LOGIN_REFUSED } from '../sign-on/saved.ts'
 import type { Operation } from './apis.ts'
 import { check } from './retry.ts'
 import { saslAuthenticate, saslHandshake } from './security-apis.ts'
@@ -18,7 +19,12 @@ type Call = <Request, Response>(
 ) => Promise<Response>
 
 /** Authenticates to the broker at `where`. Returns the session lifetime in ms, 0 if unlimited. */
-export async function logIn(call: Call, login: Login, where: string): Promise<number> {
+export async function logIn(
+  call: Call,
+  login: Login,
+  where: string,
+  isSaved = false,
+): Promise<number> {
   const { mechanism } = login
   const action = `Cannot log in at ${where}`
   const { errorCode, mechanisms } = await call(saslHandshake, { mechanism })
@@ -32,7 +38,8 @@ export async function logIn(call: Call, login: Login, where: string): Promise<nu
   for (let authBytes: Uint8Array | null = client.first(); authBytes !== null;) {
     const response = await call(saslAuthenticate, { authBytes })
     if (response.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED) {
-      throw new KafkaError(response.errorCode, `${action}: ${rejection(login)}`)
+      const reason = isSaved ? SAVED_LOGIN_REFUSED : rejection(login)
+      throw new KafkaError(response.errorCode, `${action}: ${reason}`)
     }
     check(response.errorCode, action, response.errorMessage)
     lifetimeMs = response.sessionLifetimeMs

@@ -138,7 +138,8 @@ const situationOf = (line: string): number => SITUATIONS.findIndex(([start]) => 
 const written = advice.filter((one) => one.hasProgram).map(({ line }) => line)
 const isStart = (line: string): boolean => line.startsWith('start --config')
 const lines = [...new Set(written)]
-  .filter((line) => !isStart(line))
+  // A login needs a provider and a person, so test/cli/security/login.test.ts runs it.
+  .filter((line) => !isStart(line) && line !== 'login')
   .sort((a, b) => situationOf(a) - situationOf(b))
 
 beforeAll(async () => {

@@ -2,7 +2,7 @@
 import { Option, type Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { ClientSecurity } from '../../../cli/client/connection.ts'
-import { resolveTarget, type Target } from '../../../cli/profile.ts'
+import { resolveFlags, type Target } from '../../../cli/profile.ts'
 import { byteCount, hostPortText, position } from '../../../cli/values.ts'
 import type { LinkCredentials, LinkOptions, LinkRequest } from '../ports/links.ts'
 
@@ -71,7 +71,7 @@ async function sourceOf(flags: DefinitionFlags): Promise<Target | null> {
     return name === key ? [] : [[name, value] as const]
   })
   if (given.length === 0) return null
-  return resolveTarget(Object.fromEntries(given)).catch((error: unknown) => {
+  return resolveFlags(Object.fromEntries(given)).catch((error: unknown) => {
     if (!(error instanceof UsageError)) throw error
     const text = error.message.replace(/ with --token-id and .*\),/, '')
     throw new UsageError(text.replaceAll(/(?<=^| )--(?!bootstrap)/g, '--from-'))
