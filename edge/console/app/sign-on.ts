@@ -66,9 +66,10 @@ export async function signOut({ refreshToken, logoutHint }: Tokens): Promise<voi
   try {
     const body = { redirectUri: pageUrl(), refreshToken, logoutHint }
     const { url } = await step<{ url: string | null }>('end', body)
-    if (url !== null) return location.replace(url)
+    if (url === null) location.reload()
+    else location.replace(url)
   } catch (error) {
     sessionStorage.setItem(LOGOUT_KEY, asApiError(error).message)
+    location.reload()
   }
-  location.reload()
 }
