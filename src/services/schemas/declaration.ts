@@ -28,7 +28,7 @@ const READ_ONLY: AppendCheck = {
 
 /** The parts of schemas. */
 export interface SchemaParts {
-  readonly schemas: Schemas & SchemaRegistry & Pick<loaded.SchemaService, 'forwarded'>
+  readonly schemas: Schemas & SchemaRegistry & Pick<loaded.SchemaService, 'find' | 'forwarded'>
   readonly payloads: Payloads
 }
 
@@ -64,6 +64,7 @@ function openRegistry(deps: Shared): SchemaParts['schemas'] {
   deps.services.add(registry)
   return {
     ...methods,
+    find,
     byId: (id, scope) => find('SOURCE {id}', { item: String(id) }, scope),
     byGuid: (guid, scope) => find('SOURCE {guid}', { item: guid }, scope),
     bySubject: (subject, version, deleted = false) =>

@@ -141,7 +141,9 @@ test('commands and tables use the ids of their own context', async () => {
     const sent = await cli(['produce', topic, '--schema', String(id)], `{"${column}":7}`)
     expect(sent).toMatchObject({ code: 0 })
     expect((await cli(['consume', topic, '--decode', '--until-end'])).out).toBe(`{"${column}":7}\n`)
-    expect(await csv(`SELECT ${column} FROM ${topic}`)).toEqual(['7'])
+    // The default context has the id too, and only trips names its own.
+    const { out, err } = await cli(['query', `SELECT ${column} FROM ${topic}`, '--format', 'csv'])
+    expect([out, err.includes('context.name')]).toEqual([`${column}\n7\n`, topic === 'visits'])
     const table = async () => (await http(`/iceberg/v1/namespaces/topics/tables/${topic}`)).text()
     await expect.poll(table, PATIENT).toContain(`"${column}"`)
   }

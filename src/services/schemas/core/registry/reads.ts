@@ -14,7 +14,7 @@ import type { Editor } from './changes.ts'
 import { refuse } from './errors.ts'
 import { VERSION_PROPERTY } from './records.ts'
 import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
-import { resolveId, type Resolved } from './resolve.ts'
+import { driftOf, resolveId, type Resolved } from './resolve.ts'
 import type { State, Stored, Version } from './state.ts'
 
 /** The parameter with which the default context wins no tie. See resolve.ts. */
@@ -263,6 +263,9 @@ export const READS: Readonly<Record<string, Read>> = {
       .sort(),
   'GET /config': setting('configs'),
   'GET /config/{subject}': setting('configs'),
+  'SOURCE {topic}/drift': (state, { item, query: { from, to } }) => ({
+    fault: driftOf(state, item, { from: from?.[0] ?? null, to: to?.[0] ?? null }),
+  }),
   'GET /mode': setting('modes'),
   'GET /mode/{subject}': setting('modes'),
   'SOURCE {id}': forTopic((state, request) => resolved(state, storedOf(state, request))),

@@ -63,12 +63,46 @@ export function resolveId(state: State, reader: IdReader, id: number): Resolved 
     const names = claims.map(contextName).join(' and ')
     return { refusal: `the id ${id} differs between the contexts ${names}` }
   }
-  // An import cannot skip the ids that the topic's records have from the default context.
-  const isImported = [...(state.byId(own, id)?.versions ?? [])].some((at) => at.follows === null)
-  const isDoubted = claims.length === 0 ? rivals.length > 0 : isImported && rivals.includes('')
+  // A producer with another strategy can use any id of the default context.
+  const isDoubted = claims.length === 0 ? rivals.length > 0 : rivals.includes('')
   const places = isTied || claims.length === 0 ? [own] : claims
   const [stored] = places.flatMap((context) => state.byId(context, id) ?? [])
   return { ...owned(stored), isContested: isTied || isDoubted, isUnclaimed: claims.length === 0 }
+}
+
+/**
+ * Returns a clause if a topic's records could change their schemas when it names the context `to`
+ * in place of `from`. Null names none. Deleted schemas count, because their records may remain.
+ */
+export function driftOf(
+  state: State,
+  topic: string,
+  { from, to }: Readonly<Record<'from' | 'to', string | null>>,
+): string | null {
+  const subjects = subjectsOf(topic)
+  const idsIn = (context: string): number[] => {
+    const { schemas, retired } = state.contexts.get(context) ?? {}
+    return [...(schemas?.keys() ?? []), ...(retired?.keys() ?? [])]
+  }
+  const claims = (from === null ? [...state.contexts.keys()] : [from]).flatMap((context) =>
+    idsIn(context).flatMap((id) =>
+      subjects.some((subject) => state.hasHad(context + subject, id)) ? { context, id } : [],
+    ),
+  )
+  if (from !== null && claims.length === 0 && idsIn(from).length > 0)
+    return 'its ids cannot be compared without a subject'
+  const changed = claims.filter(({ context, id }) => {
+    const next = to === null ? claimsTo(state, subjects, id) : [to]
+    return next.some((other) => !agrees(state, id, context, other))
+  })
+  // Only the operator can settle a tie, or say that all writers use the default context.
+  const own = claims.filter(({ context }) => context === to)
+  const settles = ({ id }: { readonly id: number }): boolean =>
+    own.length > 0
+      ? own.some((claim) => claim.id === id)
+      : to === '' && state.byId(to, id) !== undefined
+  if (changed[0] === undefined || (from === null && changed.some(settles))) return null
+  return `the id ${changed[0].id} would no longer name the same schema`
 }
 
 /** The parameter in which a broker tells the state of the topic that a subject is named after. */
