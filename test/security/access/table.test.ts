@@ -200,6 +200,8 @@ test.each([
   expect(await accepted(all)).toEqual([])
   if (user !== 'deleted') return
   for (const [route] of await operations()) {
+    // These come before any credential.
+    if (route.includes('/v1/sign-on')) continue
     const line = route.replace(/^\w+/, (method) => method.toUpperCase()).replaceAll(/\{\w+\}/g, '0')
     for (const at of [0, 'gateway'] as const)
       expect(await statusOf(site.door(at)(all['key']?.http ?? {}, line)), line).toBe(401)
