@@ -173,7 +173,7 @@ async function assemble(
     const encrypts = encryptsBucket(settings.read)
     const keys = keyring?.withCipher(yieldingCipher(createCipher())) ?? null
     for (const { name, store } of await openStores(values, options, thread)) {
-      stores.push({ name, store: encryptedStore(store, keys, { encrypts }) })
+      stores.push({ name, store: encryptedStore(store, keys, { encrypts, clock: ports.clock }) })
     }
     return stores
   }

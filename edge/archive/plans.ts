@@ -181,7 +181,7 @@ async function partsOf(
     const entry = await archive.segmentAt(identity, at)
     if (entry === null) break
     const mayAbort = !isUncommitted(call) && (entry.hasAborted || entry.stable < entry.end)
-    if ((entry.isEncrypted === true || mayAbort) && parts.length >= COSTLY_PARTS_MAX) break
+    if ((archive.mayBeEncrypted(entry) || mayAbort) && parts.length >= COSTLY_PARTS_MAX) break
     const part = entry.dataLength === 0 ? null : partOf(entry, at, Math.min(to, entry.end))
     if (part !== null) {
       blocks += part.end - part.first

@@ -237,11 +237,16 @@ export class Archive {
     return (await store.sign?.(entryKey(identity, entry), ttlMs)) ?? null
   }
 
+  /** Whether a segment may be encrypted. A conversion leaves its entry as it was. */
+  mayBeEncrypted({ isEncrypted }: SegmentEntry): boolean {
+    return isEncrypted ?? this.bucket.replicas.some(({ store }) => store.traits.encryption)
+  }
+
   /** Returns the data key of a segment's object, or null if it is not encrypted. */
   async dataKeyOf(identity: ArchiveIdentity, entry: SegmentEntry): Promise<Uint8Array | null> {
-    if (entry.isEncrypted !== true) return null
+    if (!this.mayBeEncrypted(entry)) return null
     const store = await this.#holderOf(identity, {})
-    return must(await store.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
+    return must(store.dataKey?.(entryKey(identity, entry)), 'The store decrypts')
   }
 
   /** Returns the store of the cached head, whatever its age. Each store has its own data keys. */

@@ -1,8 +1,9 @@
 // The text form of the master keys, in a file or a variable. Line breaks or commas separate the
-// entries, and `#` starts a comment. The first entry is the active key. Errors never quote a key.
+// entries, and `#` starts a comment. The first key is the active one. Errors never quote a key.
 //
 //   KEY               32 bytes in base64 or hex
 //   URI CIPHERTEXT    a key that the KMS at URI has encrypted, in base64
+//   encrypted-only    no key: the process refuses plaintext, whatever a bucket says
 import { fromBase64, toBase64 } from '../base/base64.ts'
 import { UsageError } from '../base/errors.ts'
 import { KEY_BYTES } from '../ports/cipher.ts'
@@ -20,15 +21,27 @@ export interface KeyList {
 
 const ADVICE = 'create a key file with "stratalog key generate FILE"'
 
-/** Parses a list of at least one key. Throws UsageError. */
-export function parseKeyList({ text, source }: KeyList): KeyEntry[] {
-  const items = text
+/** The entry that forbids plaintext. Versions that cannot enforce it refuse the list. */
+export const ENCRYPTED_ONLY = 'encrypted-only'
+
+const itemsOf = (text: string): string[] =>
+  text
     .replace(/#.*/g, '')
     .split(/[\n,]/)
     .map((item) => item.trim())
     .filter((item) => item !== '')
-  if (items.length === 0) throw new UsageError(`There is no master key in ${source}: ${ADVICE}`)
-  return items.map((item, i) => {
+
+/** Whether a list forbids plaintext. */
+export const isEncryptedOnly = ({ text }: KeyList): boolean =>
+  itemsOf(text).includes(ENCRYPTED_ONLY)
+
+/** Parses a list of at least one key. Throws UsageError. */
+export function parseKeyList({ text, source }: KeyList): KeyEntry[] {
+  const items = itemsOf(text)
+  if (items.every((item) => item === ENCRYPTED_ONLY))
+    throw new UsageError(`There is no master key in ${source}: ${ADVICE}`)
+  return items.flatMap((item, i) => {
+    if (item === ENCRYPTED_ONLY) return []
     const entry = parseEntry(item)
     if (entry !== null) return entry
     throw new UsageError(
@@ -65,5 +78,5 @@ export async function masterKeyOf(entry: KeyEntry, kms: Kms): Promise<Uint8Array
 export async function loadKeyring(list: KeyList, ports: KeyringPorts, kms: Kms): Promise<Keyring> {
   const masters: Uint8Array[] = []
   for (const entry of parseKeyList(list)) masters.push(await masterKeyOf(entry, kms))
-  return new Keyring(ports, masters)
+  return new Keyring(ports, masters, isEncryptedOnly(list))
 }

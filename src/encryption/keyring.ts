@@ -64,11 +64,14 @@ export class Keyring {
   readonly ports: KeyringPorts
   /** The id of the master key that wraps new data keys. */
   readonly activeId: string
+  /** Whether the key list forbids plaintext in every bucket. */
+  readonly isEncryptedOnly: boolean
   readonly #active: Uint8Array
   readonly #masters: ReadonlyMap<string, Uint8Array>
 
   /** `masters` holds at least one key of 32 bytes, the active one first. */
-  constructor(ports: KeyringPorts, masters: readonly Uint8Array[]) {
+  constructor(ports: KeyringPorts, masters: readonly Uint8Array[], isEncryptedOnly = false) {
+    this.isEncryptedOnly = isEncryptedOnly
     this.ports = ports
     this.#active = must(masters[0], 'A keyring has a master key')
     this.activeId = masterKeyId(ports.cipher, this.#active)
@@ -82,7 +85,7 @@ export class Keyring {
 
   /** Returns the same keys with another implementation of the cipher. */
   withCipher(cipher: Cipher): Keyring {
-    return new Keyring({ ...this.ports, cipher }, [...this.#masters.values()])
+    return new Keyring({ ...this.ports, cipher }, [...this.#masters.values()], this.isEncryptedOnly)
   }
 
   /** Creates a random data key. It unwraps only with the same `context`. */

@@ -142,8 +142,25 @@ export interface StoreTraits {
    * downloads. Defaults to false.
    */
   readonly wantsShared?: boolean
-  /** The master keys of an encrypting store. `activeKeyId` is null if it only decrypts. */
-  readonly encryption?: { readonly activeKeyId: string | null; readonly keyIds: readonly string[] }
+  /** Present if the store has master keys. */
+  readonly encryption?: StoreEncryption
+}
+
+/** Plaintext is written to an `open` bucket, only read while `closing`, and then refused. */
+export type Closure = 'open' | 'closing' | 'closed'
+
+/** The brokers' record of a bucket. With `drained`, only its intake refuses plaintext. */
+export type RecordedClosure = 'open' | 'drained' | 'closed'
+
+/** The state of an encrypting store. All layers above it share this object. */
+export interface StoreEncryption {
+  /** The master key of new objects, or null if the store only decrypts. */
+  readonly activeKeyId: string | null
+  readonly keyIds: readonly string[]
+  /** The last known state. It never goes back. */
+  readonly closure: Closure
+  /** A broker sets this. */
+  recorded: () => RecordedClosure
 }
 
 /**
@@ -168,8 +185,8 @@ export interface ObjectStore {
   dropUploads?(prefix: string, beforeMs: number, call?: StoreCall): Promise<number>
   /** Returns a presigned URL for reading `key`, valid for `ttlMs`. Omitted if unsupported. */
   sign?(key: string, ttlMs: number): Promise<string>
-  /** Returns the data key of an encrypted object. Only an encrypting store has this method. */
-  dataKey?(key: string, call?: StoreCall): Promise<Uint8Array>
+  /** Returns the data key of a segment, or null for plaintext. Only an encrypting store can. */
+  dataKey?(key: string, call?: StoreCall): Promise<Uint8Array | null>
   /** Aborts operations in flight and closes connections. */
   close(): Promise<void>
 }

@@ -130,6 +130,15 @@ export const newObjectId = (
 /** Whether `key` names an encrypted segment. */
 export const isEncryptedSegment = (key: string): boolean => key.endsWith('.enc')
 
+/** Whether `key` names a segment or pack that was first written as plaintext. */
+export const isPlainSegment = (key: string): boolean => /\.(?:seg|pack)$/.test(key)
+
+/** The key of such an object's ciphertext. See encryption/converted-store.ts. */
+export const convertedKey = (key: string): string => `${key}.enc`
+
+/** The inverse of `convertedKey`. Other keys stay as they are. */
+export const originalKey = (key: string): string => key.replace(/(\.seg|\.pack)\.enc$/, '$1')
+
 /** Key of a segment object. */
 export const segmentKey = (identity: ArchiveIdentity, name: SegmentName): string =>
   `${partitionPrefix(identity)}seg/${padded(name.base)}-${name.epoch}-${name.nonce}` +

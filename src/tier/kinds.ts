@@ -69,7 +69,8 @@ export function kindOf(key: string): ObjectKind | null {
   for (const [kind, prefix] of ROOTS) if (key.startsWith(prefix)) return kind
   const table = ICEBERG.exec(key)
   if (table !== null) return table[1] === undefined ? 'iceberg' : 'icebergAside'
-  const kind = keys.parseKey(key.replace(ASIDE, '/').replace(PAST, '/'))?.kind ?? null
+  const usual = keys.originalKey(key).replace(ASIDE, '/').replace(PAST, '/')
+  const kind = keys.parseKey(usual)?.kind ?? null
   if (kind !== null && PAST.test(key)) return kind === 'segment' ? 'pastSegment' : 'pastManifest'
   if (kind === null || !ASIDE.test(key)) return kind
   return kind === 'segment' ? 'asideSegment' : 'asideManifest'

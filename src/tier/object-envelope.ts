@@ -5,6 +5,7 @@ import { FormatError, OperatingError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { Writer } from '../base/writer.ts'
 import type { Crypto } from '../ports/crypto.ts'
+import { checkNotRefused } from './encryption/refusal.ts'
 
 /** Identifies the content of an envelope. */
 export interface EnvelopeFormat {
@@ -49,6 +50,7 @@ export function decodeEnvelope(
   { name, magic, version: supported }: EnvelopeFormat,
   bytes: Uint8Array,
 ): Reader {
+  checkNotRefused(bytes)
   const head = new Reader(bytes)
   if (head.uint32() !== magic) throw new FormatError(`The magic is not that of ${name}`)
   const version = head.uint16()

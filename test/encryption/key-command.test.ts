@@ -33,6 +33,13 @@ test('generate, rotate and activate never lose a key', async () => {
   expect((await key('rotate', file)).err).toContain('remove it if no other')
 })
 
+test('A rotation keeps the entry encrypted-only', async () => {
+  const file = join(folder, 'only.keys')
+  await key('generate', file, '--encrypted-only')
+  await key('rotate', file)
+  expect(await openKeyring(file)).toMatchObject({ isEncryptedOnly: true, ids: { length: 2 } })
+})
+
 test('parseKeyList() reads hex, base64, comments and both separators', () => {
   const bytes = Buffer.alloc(32, 250)
   const hex = bytes.toString('hex')
@@ -48,6 +55,7 @@ test.each([
   [{ 'encryption.key': 'hunter22' }, 'Entry 1 of encryption.key is neither'],
   [{ 'encryption.key': 'vault://hunter22 AAAA' }, 'The URI of a KMS key must be'],
   [{ 'encryption.key': '' }, 'There is no master key in encryption.key'],
+  [{ 'encryption.key': 'encrypted-only' }, 'There is no master key in encryption.key'],
   [{ 'encryption.key.file': join(folder, 'none') }, 'there is no such file'],
   [{ 'encryption.bucket.enable': 'true' }, 'needs a master key'],
 ])('A broker does not start with invalid keys (%#)', async (settings, sentence) => {

@@ -23,6 +23,21 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     "name === 'tier.stores'",
     'false',
   ),
+  'closure-only-in-bucket': bug(
+    'broker/tier/tiering',
+    'obeyClosure(member, bucket)',
+    'void bucket',
+  ),
+  'closed-accepts-plaintext': bug(
+    'tier/encryption/encrypted-store',
+    'counts ? found',
+    'true ? found',
+  ),
+  'conversion-deletes-first': bug(
+    'tier/encryption/rewrite',
+    'const target = convertedKey(key)',
+    'const target = convertedKey(key); await store.delete([key])',
+  ),
   'copy-never-promoted': bug(
     'tier/mirror/promote-copy',
     'copy.isCopy && isComplete',

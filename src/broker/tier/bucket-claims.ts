@@ -73,7 +73,7 @@ export class BucketClaims {
         const owner = await this.#readOwner(store)
         await this.#agree(owner ?? { life: newLifeId(crypto), generation: 0 })
       }
-      const owner = await claimBucket(store, crypto, this.#own)
+      const owner = await claimBucket(store, crypto, this.#own, { closes: true })
       this.#life = owner
       if (owner.life !== saved?.life) await saveLife(disk, owner)
     })

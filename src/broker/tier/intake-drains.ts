@@ -17,6 +17,7 @@ import { Drain, type DrainDeps } from '../../tier/intake/drain.ts'
 import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
 import { withDeadlines } from '../../tier/store/deadlines.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
+import { recordClosure } from './closures.ts'
 import { IntakeRouter, type IntakeRouterDeps } from './intake-router.ts'
 import { drainsTopic, hasPeers } from './membership.ts'
 
@@ -164,6 +165,7 @@ export class IntakeDrains {
           prunedMs = clock.wallMs()
           await drain.expireReceipts(prunedMs - receiptsMs)
         }
+        if (store.traits.encryption) await recordClosure(this.#deps, bucket)
         failureLog.clear(drain)
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error

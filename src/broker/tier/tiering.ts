@@ -28,6 +28,7 @@ import { Recorder } from '../moments/recorder.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { pathMetrics } from '../telemetry/path-metrics.ts'
 import { BucketClaims } from './bucket-claims.ts'
+import { obeyClosure, recordClosure } from './closures.ts'
 import { registerCosts, type CostSources } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
@@ -104,6 +105,7 @@ export class Tiering {
     this.#settings = settings
     this.#claims = new BucketClaims({ disk, crypto, clusterId, member })
     this.#background = background
+    for (const bucket of stores) obeyClosure(member, bucket)
     this.tier = new Tier(
       {
         stores,
@@ -390,6 +392,7 @@ export class Tiering {
     await history?.check()
     await this.#claims.claim(store)
     await history?.admit()
+    if (store.traits.encryption) await recordClosure(this.#ports, { name, store })
     await noteAhead(this.#ports.member, name, false)
     this.#snapshots.scheduleSoon()
     if (this.#removing.has(name)) return

@@ -39,7 +39,8 @@ export const ENCRYPTION_TABLE: SettingTable = {
     rowsOf('boolean')(
       'encryption.bucket.enable',
       null,
-      'Whether new objects in the bucket are encrypted. Defaults to true if there is a master key.',
+      'Whether new objects in the bucket are encrypted. In a closed bucket they always are. ' +
+        'Defaults to true if there is a master key.',
     ),
     rowsOf('boolean')(
       'encryption.disk.enable',

@@ -6,7 +6,7 @@
 // time tests whether the store honours conditional writes before any data depends on them.
 //
 // It also names the master key of an encrypted bucket. A process without that key stops here,
-// before it can write plaintext or delete objects.
+// before it can write plaintext or delete objects. encryption/closure.ts explains `closure`.
 //
 //   absent ──create──▶ claimed       another cluster or life ──▶ refused
 import { crc32c } from '../../base/crc32c.ts'
@@ -14,8 +14,10 @@ import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import type { ObjectStore } from '../../ports/object-store.ts'
+import type { Closure, ObjectStore } from '../../ports/object-store.ts'
+import { coverageOf } from '../encryption/coverage.ts'
 import { CLUSTER_KEY } from '../keys.ts'
+import { listUnordered } from './bulk-operations.ts'
 
 /** The content of `cluster.json`. */
 export interface BucketOwner {
@@ -26,6 +28,8 @@ export interface BucketOwner {
   readonly generation: number
   /** The master key of new objects. Null if encryption was turned off, absent if never on. */
   readonly keyId?: string | null
+  /** Absent while the bucket is open. */
+  readonly closure?: Exclude<Closure, 'open'>
 }
 
 /** The local cluster's identity. `life` is null until the life id is created or read. */
@@ -35,30 +39,40 @@ export interface LocalLife {
   readonly generation: number
 }
 
-/** Format 2 adds `keyId`. A bucket that was never encrypted keeps format 1. */
-const FORMAT = 2
+/** Format 2 adds `keyId`, and 3 `closure`. A bucket has the lowest format that it needs. */
+const FORMAT = 3
+const SWAPS_MAX = 8
+
+/** The property of the metadata in which brokers record the closure of their buckets. */
+export const CLOSURES_PROPERTY = 'tier.closures'
+
+/** Returns the later of two states. */
+export const laterClosure = (a: Closure, b: Closure = 'open'): Closure =>
+  a === 'closed' || b === 'open' ? a : b
 
 /** Generates a life id. */
 export const newLifeId = (crypto: Crypto): string => hex(crypto.randomBytes(16))
 
 /** Encodes `cluster.json`. */
 export function encodeOwner(owner: BucketOwner): Uint8Array {
-  const { clusterId, life, generation, keyId } = owner
+  const { clusterId, life, generation, keyId, closure } = owner
   const check = checksumOf(owner)
   const fields = {
-    format: keyId === undefined ? 1 : FORMAT,
+    format: closure !== undefined ? FORMAT : keyId === undefined ? 1 : 2,
     clusterId,
     life,
     generation,
     keyId,
+    closure,
     check,
   }
   return new TextEncoder().encode(`${JSON.stringify(fields, null, 2)}\n`)
 }
 
 /** CRC-32C of the owner's fields, in hex. It detects bit flips that leave the JSON valid. */
-function checksumOf({ clusterId, life, generation, keyId }: BucketOwner): string {
-  const text = `${clusterId} ${life} ${generation}${keyId === undefined ? '' : ` ${String(keyId)}`}`
+function checksumOf({ clusterId, life, generation, keyId, closure }: BucketOwner): string {
+  const fields = [clusterId, life, generation, keyId, closure].filter((one) => one !== undefined)
+  const text = fields.map(String).join(' ')
   return crc32c(new TextEncoder().encode(text)).toString(16).padStart(8, '0')
 }
 
@@ -70,7 +84,8 @@ export function decodeOwner(url: string, bytes: Uint8Array): BucketOwner {
   } catch (cause) {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} is not JSON`, cause)
   }
-  const { format, clusterId, life, generation, keyId, check } = value as Record<string, unknown>
+  const fields = (value ?? {}) as Record<string, unknown>
+  const { format, clusterId, life, generation, keyId, closure, check } = fields
   if (typeof format === 'number' && format > FORMAT) {
     throw new OperatingError(
       'refused',
@@ -84,7 +99,13 @@ export function decodeOwner(url: string, bytes: Uint8Array): BucketOwner {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} lacks a field`)
   }
   const hasKeyId = keyId === null || typeof keyId === 'string'
-  const owner = { clusterId, life, generation, ...(hasKeyId && { keyId }) }
+  const owner: BucketOwner = {
+    clusterId,
+    life,
+    generation,
+    ...(hasKeyId && { keyId }),
+    ...((closure === 'closing' || closure === 'closed') && { closure }),
+  }
   if (check !== checksumOf(owner)) {
     throw new OperatingError('corrupt', `Cannot use ${url}: its ${CLUSTER_KEY} fails its check`)
   }
@@ -108,6 +129,33 @@ function claimedKey(
   return keyId === null && before?.keyId === undefined ? {} : { keyId }
 }
 
+/** Returns the state of a bucket without `cluster.json`. It may have lost just that object. */
+async function firstClosure(store: ObjectStore, closes: boolean): Promise<BucketOwner['closure']> {
+  const { closure = 'open', activeKeyId = null } = store.traits.encryption ?? {}
+  if (closure !== 'open') return closure
+  if (!closes || activeKeyId === null) return undefined
+  for await (const { key } of listUnordered(store, ''))
+    if (['whole', 'ranges'].includes(coverageOf(key))) return undefined
+  return 'closed'
+}
+
+/** Raises the state of a claimed bucket to at least `closure`, and returns its state. */
+export async function raiseClosure(
+  store: ObjectStore,
+  closure: Exclude<Closure, 'open'>,
+): Promise<Closure> {
+  for (let attempt = 0; attempt < SWAPS_MAX; attempt++) {
+    const found = await store.get(CLUSTER_KEY)
+    if (found === null) break
+    const owner = ownerOf(store, found.bytes)
+    if (owner.closure === closure || owner.closure === 'closed') return owner.closure
+    const next = encodeOwner({ ...owner, ...claimedKey(store, owner), closure })
+    await store.put(CLUSTER_KEY, next, { condition: { kind: 'match', token: found.token } })
+  }
+  const text = `Cannot close ${store.traits.url}: its ${CLUSTER_KEY} is missing or keeps changing`
+  throw new OperatingError('retry', text)
+}
+
 /** Reads the bucket's owner. Returns null if the bucket is unclaimed. Throws MissingKeyError. */
 export async function readOwner(store: ObjectStore): Promise<BucketOwner | null> {
   const found = await store.get(CLUSTER_KEY)
@@ -117,12 +165,13 @@ export async function readOwner(store: ObjectStore): Promise<BucketOwner | null>
 /**
  * Claims the bucket, or confirms an existing claim, and returns the owner. A bucket of an earlier
  * life of the same cluster is taken over. Throws `refused` if the bucket has any other owner
- * or the store ignores conditional writes.
+ * or the store ignores conditional writes. With `closes`, an encrypting store closes a new bucket.
  */
 export async function claimBucket(
   store: ObjectStore,
   crypto: Crypto,
   local: LocalLife,
+  { closes = false }: { readonly closes?: boolean } = {},
 ): Promise<BucketOwner> {
   const { clusterId, generation } = local
   const life = local.life ?? newLifeId(crypto)
@@ -130,7 +179,8 @@ export async function claimBucket(
   const object = await store.get(CLUSTER_KEY)
   let owner = object === null ? null : ownerOf(store, object.bytes)
   const key = claimedKey(store, owner)
-  const fresh = { clusterId, life, generation, ...key }
+  const closure = owner === null ? await firstClosure(store, closes) : owner.closure
+  const fresh = { clusterId, life, generation, ...key, ...(closure && { closure }) }
   if (object === null) await store.put(CLUSTER_KEY, encodeOwner(fresh), absent)
   else if (owner !== null && (isEarlier(owner, local) || owner.keyId !== key.keyId)) {
     const next = isEarlier(owner, local) ? fresh : { ...owner, ...key }

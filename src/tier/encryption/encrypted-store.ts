@@ -5,19 +5,19 @@
 // A segment is read in ranges, so its key says whether it is encrypted. Callers see its plaintext
 // sizes and positions. Other objects are read whole and are recognised by their first bytes.
 //
-// Unauthenticated plaintext is never returned. A damaged chunk of a segment reads as zeros, and any
+// Decryption returns only authentic bytes. A damaged chunk of a segment reads as zeros, and any
 // other damaged object reads as its ciphertext. Both fail the callers' checksums, so failover,
 // repair and quarantine treat them like damaged plaintext and keep the intact blocks.
 //
 // Uploads, mirrors and repairs see plaintext, so mirrors need the key. Manifests are encrypted too,
 // because their hashes would confirm a guessed record. A block that decrypts is authentic, so
-// readers skip its hash.
+// readers skip its hash. closure.ts decides whether objects that were stored as plaintext count.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import { MissingKeyError, type Keyring } from '../../encryption/keyring.ts'
 import type { GetOptions, ObjectBytes, ObjectInfo, ObjectStore } from '../../ports/object-store.ts'
-import { isEncryptedSegment } from '../keys.ts'
+import { CLUSTER_KEY, META_PREFIX, isEncryptedSegment, isPlainSegment } from '../keys.ts'
 import { BLOCK_BYTES } from '../manifest/block-table.ts'
 import { PartMemory } from '../upload/part-memory.ts'
 import {
@@ -30,8 +30,11 @@ import {
   isChunk,
   plainSize,
 } from './chunks.ts'
+import { BucketEncryption, type EncryptionOptions } from './closure.ts'
+import { convertedStore } from './converted-store.ts'
 import { coverageOf } from './coverage.ts'
 import { EncryptedSource } from './encrypted-source.ts'
+import { refused } from './refusal.ts'
 
 const UPLOAD_POOL_BYTES = 80 * MiB
 /** Holds a part and its overhang. Untouched pages do not become resident. */
@@ -39,23 +42,28 @@ const UPLOAD_BUFFER_BYTES = 10 * MiB
 
 const isEncryptedWhole = (key: string): boolean => coverageOf(key) === 'whole'
 
-/** Wraps `store`. With `encrypts: false` the keyring serves only existing ciphertext. */
+/** Wraps `store`. */
 export function encryptedStore(
   store: ObjectStore,
   keyring: Keyring | null,
-  { encrypts = true }: { readonly encrypts?: boolean } = {},
+  settings: EncryptionOptions = {},
 ): ObjectStore {
-  const activeKeyId = encrypts ? (keyring?.activeId ?? null) : null
-  return {
-    traits: {
-      ...store.traits,
-      ...(keyring && { encryption: { activeKeyId, keyIds: keyring.ids } }),
-    },
-    put: encryptingPut(store, keyring, activeKeyId !== null),
+  const bucket = keyring && new BucketEncryption(store, keyring, settings)
+  const encrypting: ObjectStore = {
+    traits: { ...store.traits, ...(bucket && { encryption: bucket }) },
+    put: encryptingPut(store, keyring, bucket),
     get: async (key, options) => {
       if (isEncryptedSegment(key)) return getSegment(store, keyring, key, options)
+      if (bucket !== null && key === CLUSTER_KEY) return bucket.getOwner(options)
+      // Every process reads snapshots. It so learns of a closure before a writer can hide it.
+      const learning = key.startsWith(META_PREFIX) && bucket?.current(options).catch(() => null)
       const found = await store.get(key, options)
-      if (found === null || !isChunk(found.bytes) || !isEncryptedWhole(key)) return found
+      if (learning instanceof Promise) await learning
+      if (found === null || !isEncryptedWhole(key)) return found
+      if (!isChunk(found.bytes)) {
+        const counts = bucket === null || (await bucket.accepts(key, options))
+        return counts ? found : { ...found, bytes: refused(found.bytes) }
+      }
       assert(options?.range === undefined, 'Only segments are read in ranges')
       return { ...found, bytes: (await decryptObject(keyring, key, found.bytes)) ?? found.bytes }
     },
@@ -69,6 +77,7 @@ export function encryptedStore(
     },
     delete: (keys, call) => store.delete(keys, call),
     dataKey: async (key, call) => {
+      if (!isEncryptedSegment(key)) return null
       const found = await store.get(key, { ...call, range: { from: 0, to: CHUNK_HEADER_BYTES } })
       if (found === null) throw new OperatingError('absent', `Cannot read ${key}: it is gone`)
       const dataKey = await new ChunkReader(keyring, key).dataKey(found.bytes)
@@ -79,6 +88,7 @@ export function encryptedStore(
     ...(store.sign && { sign: store.sign.bind(store) }),
     close: () => store.close(),
   }
+  return bucket === null ? encrypting : convertedStore(encrypting, bucket)
 }
 
 const withPlainSize = <Info extends ObjectInfo>(key: string, info: Info): Info =>
@@ -87,14 +97,21 @@ const withPlainSize = <Info extends ObjectInfo>(key: string, info: Info): Info =
 function encryptingPut(
   store: ObjectStore,
   keyring: Keyring | null,
-  encrypts: boolean,
+  bucket: BucketEncryption | null,
 ): ObjectStore['put'] {
   const shared = store.traits.wantsShared === true
   const memory = new PartMemory(UPLOAD_POOL_BYTES, { shared }, UPLOAD_BUFFER_BYTES)
   let uploads = 0
   return async (key, body, options) => {
-    const isEncrypted = isEncryptedSegment(key) || (encrypts && isEncryptedWhole(key))
-    if (!isEncrypted) return store.put(key, body, options)
+    const isWhole = bucket !== null && isEncryptedWhole(key)
+    if (isWhole && bucket.activeKeyId === null) await bucket.current(options)
+    if (!isEncryptedSegment(key) && (!isWhole || bucket.activeKeyId === null)) {
+      const result = await store.put(key, body, options)
+      const isCovered = bucket !== null && (isWhole || isPlainSegment(key))
+      if (!isCovered || (await bucket.current(options)) === 'open') return result
+      // The conversion may have missed this object.
+      throw new OperatingError('retry', `Cannot put ${key}: the bucket has closed to plaintext`)
+    }
     if (keyring === null) throw new MissingKeyError(key, null)
     if (body instanceof Uint8Array)
       return store.put(key, await encryptObject(keyring, key, body), options)

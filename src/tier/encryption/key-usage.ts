@@ -4,7 +4,7 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
 import { decodeOwner } from '../bucket/claim.ts'
-import { isEncryptedSegment } from '../keys.ts'
+import { isEncryptedSegment, isPlainSegment } from '../keys.ts'
 import { CHUNK_HEADER_BYTES, chunkKeyId, isChunk } from './chunks.ts'
 import { coverageOf } from './coverage.ts'
 
@@ -14,18 +14,19 @@ export const PLAINTEXT = 'plaintext'
 export const UNREADABLE = 'unreadable'
 
 const BATCH_MAX = 1_000
-const CONCURRENT_READS = 32
+/** The number of objects that a scan visits at once. */
+export const SCANS_MAX = 32
 
 /** Calls `onObject` with the master key id and size of each object. `store` must not decrypt. */
 export async function scanKeyUsage(
   store: ObjectStore,
-  onObject: (keyId: string, bytes: number) => void,
+  onObject: (keyId: string, bytes: number, key: string) => void | Promise<void>,
 ): Promise<void> {
   const batch: ListedObject[] = []
   const flush = (): Promise<void> =>
-    forEachConcurrent(batch.splice(0), CONCURRENT_READS, async ({ key, size }) => {
+    forEachConcurrent(batch.splice(0), SCANS_MAX, async ({ key, size }) => {
       const keyId = await keyIdOf(store, key)
-      if (keyId !== null) onObject(keyId, size)
+      if (keyId !== null) await onObject(keyId, size, key)
     })
   for await (const object of listAll(store, '')) {
     if (batch.push(object) === BATCH_MAX) await flush()
@@ -41,6 +42,8 @@ async function keyIdOf(store: ObjectStore, key: string): Promise<string | null> 
     return found && (decodeOwner(store.traits.url, found.bytes).keyId ?? null)
   }
   const isSegment = coverage === 'ranges'
+  // No placeholder can name such a pack.
+  if (isSegment && !isEncryptedSegment(key) && !isPlainSegment(key)) return null
   if (coverage === 'plain' || (isSegment && !isEncryptedSegment(key))) return PLAINTEXT
   const found = await store.get(key, { range: { from: 0, to: CHUNK_HEADER_BYTES } })
   if (found === null) return null

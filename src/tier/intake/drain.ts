@@ -16,6 +16,7 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import * as header from '../../record/header.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
+import { unmarkedView } from '../encryption/refusal.ts'
 import {
   INTAKE_PREFIX,
   RECEIPTS_PREFIX,
@@ -230,7 +231,7 @@ export class Drain {
     const rejected = changed.filter(({ state }) => state === 'rejected').length
     const { store } = this.#deps
     // Quarantine the object unchanged, because its records were acknowledged as durable.
-    if (rejected > 0) await store.put(rejectedKey(name), bytes)
+    if (rejected > 0) await store.put(rejectedKey(name), unmarkedView(bytes))
     if (changed.length > 0) await store.put(receiptKey(name), encodeReceipts(receipts))
     const first = changed.find((receipt) => receipt.state === 'rejected')
     if (first !== undefined) this.#deps.rejected?.(rejectedKey(name), rejected, first.why)

@@ -15,6 +15,7 @@ import { KiB, leaderEpoch, offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { EpochStart } from '../../log/state/lineage.ts'
 import type { Crypto } from '../../ports/crypto.ts'
+import { checkNotRefused } from '../encryption/refusal.ts'
 import type { ArchiveIdentity } from '../keys.ts'
 import { decodeEntry, encodeEntry, type SegmentEntry } from './entry.ts'
 import type { Compacted, Manifest } from './manifest.ts'
@@ -70,6 +71,7 @@ export function encodeHead(crypto: Crypto, manifest: Manifest): Uint8Array {
  * and `refused` if its version is too new.
  */
 export function decodeHead(crypto: Crypto, bytes: Uint8Array): Manifest {
+  checkNotRefused(bytes)
   const from = new Reader(bytes)
   if (from.uint32() !== MAGIC) throw new FormatError('A manifest has the wrong magic')
   const version = from.uint16()

@@ -5,6 +5,7 @@ import { keyringOf } from '../../tier/encryption/keys.ts'
 import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { restoreMachine } from '../restored.ts'
+import { close } from './closing.ts'
 import { MoveSite, SETTINGS } from './site.ts'
 
 const LISTS = [['main'], ['cold'], ['main', 'cold'], ['cold', 'main']]
@@ -100,6 +101,7 @@ export function simulateMoves(seed: number): Promise<string[]> {
       copy: () => copy(site),
       copyAlone: () => copyAlone(site),
       rewrap: () => copy(site, ++key),
+      close: () => close(site, ++key),
       restore: () => restore(site),
     }
     const names = Object.keys(moves) as (keyof typeof moves)[]

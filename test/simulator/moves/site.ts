@@ -48,6 +48,8 @@ export class MoveSite {
   /** By name. The first is `main`. */
   stores: Readonly<Record<string, SimBucket>>
   keyring: Keyring | null
+  /** The value of `encryption.bucket.enable`. */
+  encrypts = true
   readonly crypto: Crypto
   readonly #topics: { readonly ref: TopicRef; readonly values: string[][] }[] = []
   #count = 0
@@ -65,17 +67,26 @@ export class MoveSite {
   }
 
   open(bucket: SimBucket): ObjectStore {
-    return encryptedStore(bucket.connect(), this.keyring)
+    return encryptedStore(bucket.connect(), this.keyring, { clock: this.cluster.clock })
+  }
+
+  /** A topic, and the acknowledged values of each partition. */
+  topic(name: string): { readonly ref: TopicRef; readonly values: string[][] } {
+    return must(
+      this.#topics.find(({ ref }) => ref.name === name),
+      'A topic',
+    )
   }
 
   /** Starts all brokers with the current stores and keys. */
   async start(): Promise<void> {
     const { main, ...mirrors } = this.stores
-    const { keyring } = this
+    const { keyring, encrypts } = this
+    const { clock } = this.cluster
     for (const machine of this.machines) {
       const urls = Object.keys(mirrors).map((name) => `${name}=memory:`)
       machine.settings['store.mirrors'] = urls.join()
-      machine.wrapStore = (store) => encryptedStore(store, keyring)
+      machine.wrapStore = (store) => encryptedStore(store, keyring, { encrypts, clock })
       Object.assign(machine, { bucket: must(main, 'A first store'), mirrors })
     }
     await Promise.all(this.machines.map((machine) => machine.start()))

@@ -61,7 +61,7 @@ export async function withTier<T>(
 ): Promise<T> {
   const tools = await services()
   const keyring = await openKeyring(flags.keyFile)
-  const store = encryptedStore(await tools.openStore(flags.store), keyring)
+  const store = encryptedStore(await tools.openStore(flags.store), keyring, { clock: tools.clock })
   try {
     return await work({ ...tools, store, keyring })
   } finally {

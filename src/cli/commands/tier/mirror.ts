@@ -9,7 +9,7 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
-import { claimBucket } from '../../../tier/bucket/claim.ts'
+import { claimBucket, raiseClosure, readOwner } from '../../../tier/bucket/claim.ts'
 import { readMark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
 import { listAsides, viewOf } from '../../../tier/cut/aside.ts'
@@ -78,7 +78,7 @@ type Step = (copy: Copy) => Promise<unknown>
 
 /** In the order of the steps. Records move down this list, so a running source hides none. */
 const COPIES: ByKind<Step | null> = {
-  owner: async ({ from, to, crypto }) => claimBucket(to, crypto, await readArchiveOwner(from)),
+  owner: copyOwner,
   intake: async (copy) => copy.deletions.push(await copyIntake(copy, pathOf(copy), copy.hasMoved)),
   receipt: (copy) => copyPrefix(copy, RECEIPTS_PREFIX + pathOf(copy)),
   rejected: (copy) => copyPrefix(copy, REJECTED_PREFIX + pathOf(copy)),
@@ -126,6 +126,21 @@ export async function copyBucket(
   for (const step of stepsOf(COPIES)) await step(copy)
   for (const deletion of copy.deletions) await deletion()
   return result
+}
+
+/** A copy neither decrypts converted segments nor vouches for plaintext in a closed bucket. */
+async function copyOwner({ from, to, crypto }: Copy): Promise<void> {
+  const owner = await readArchiveOwner(from)
+  const closes = owner.closure === 'closed'
+  if (!closes && to.traits.encryption && (await readOwner(to))?.closure === 'closed') {
+    throw new OperatingError(
+      'refused',
+      `Cannot copy to ${to.traits.url}: the target is closed to plaintext, and the source is ` +
+        'not; close the source, or copy to an empty bucket',
+    )
+  }
+  await claimBucket(to, crypto, owner, { closes })
+  if (owner.closure !== undefined) await raiseClosure(to, 'closing')
 }
 
 function ofAllTopics(step: Step): Step {
@@ -253,7 +268,7 @@ export function mirrorCommand(io: Io, services: NonNullable<Services['tier']>): 
           read += count
           progress.show(result.segments, read)
         })
-        const to = encryptedStore(await openStore(flags.to), keyring)
+        const to = encryptedStore(await openStore(flags.to), keyring, { clock })
         try {
           await copyBucket({ crypto, clock, from, to }, { ...flags, topic }, result)
         } finally {

@@ -6,7 +6,9 @@ import { openKms } from '../../../../../adapters/kms/open.ts'
 import { equalBytes } from '../../../../base/bytes.ts'
 import { OperatingError, UsageError } from '../../../../base/errors.ts'
 import {
+  ENCRYPTED_ONLY,
   formatKeyEntry,
+  isEncryptedOnly,
   masterKeyOf,
   parseKeyList,
   type KeyEntry,
@@ -35,10 +37,10 @@ export async function generateKey(uri: string | null): Promise<FileKey> {
 }
 
 /** Creates a key file that only its owner can read. Throws UsageError if it exists. */
-export function createKeyFile(path: string, key: FileKey): void {
+export function createKeyFile(path: string, key: FileKey, encryptedOnly: boolean): void {
   const file = createExclusively(path, `add a key to it with "stratalog key rotate ${path}"`)
   try {
-    writeKeys(file, [key])
+    writeKeys(file, [key], encryptedOnly)
   } finally {
     fs.closeSync(file)
   }
@@ -62,7 +64,7 @@ export async function editKeyFile(
     const { uid, gid, mode } = fs.statSync(path)
     fs.fchownSync(file, uid, gid)
     fs.fchmodSync(file, mode)
-    writeKeys(file, keys)
+    writeKeys(file, keys, isEncryptedOnly(readKeyFile(path)))
     fs.renameSync(temporary, path)
   } catch (error) {
     fs.rmSync(temporary)
@@ -94,10 +96,12 @@ function createExclusively(path: string, advice: string): number {
   }
 }
 
-function writeKeys(file: number, keys: readonly FileKey[]): void {
+function writeKeys(file: number, keys: readonly FileKey[], encryptedOnly: boolean): void {
   fs.writeFileSync(
     file,
-    HEADING + keys.map((key) => `${formatKeyEntry(key)} # ${key.id}\n`).join(''),
+    HEADING +
+      keys.map((key) => `${formatKeyEntry(key)} # ${key.id}\n`).join('') +
+      (encryptedOnly ? `${ENCRYPTED_ONLY}\n` : ''),
   )
   fs.fsyncSync(file)
 }

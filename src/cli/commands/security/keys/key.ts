@@ -4,12 +4,14 @@ import { UsageError } from '../../../../base/errors.ts'
 import type { Io } from '../../../io.ts'
 import type { Services } from '../../../services.ts'
 import { commandLine } from '../../../shell.ts'
+import { applyCommand } from './apply.ts'
 import { createKeyFile, editKeyFile, generateKey } from './key-file.ts'
 import { statusCommand } from './status.ts'
 
 interface Flags {
   readonly kms?: string
   readonly stage?: true
+  readonly encryptedOnly?: true
 }
 
 const KMS_HELP = 'encrypt the key with aws-kms://…, gcp-kms://… or azure-kv://…'
@@ -22,6 +24,7 @@ export const keyCommand = (io: Io, tier: NonNullable<Services['tier']>): Command
     .addCommand(generateCommand(io))
     .addCommand(rotateCommand(io))
     .addCommand(activateCommand(io))
+    .addCommand(applyCommand(io, tier))
     .addCommand(statusCommand(io, tier))
 
 const generateCommand = (io: Io): Command =>
@@ -29,9 +32,10 @@ const generateCommand = (io: Io): Command =>
     .description('create a key file with one master key')
     .argument('<file>')
     .option('--kms <uri>', KMS_HELP)
+    .option('--encrypted-only', 'for new buckets: refuse plaintext, whatever a bucket says')
     .action(async (file: string, flags: Flags) => {
       const key = await generateKey(flags.kms ?? null)
-      createKeyFile(file, key)
+      createKeyFile(file, key, flags.encryptedOnly === true)
       const start = commandLine('stratalog', 'start', '--set', `encryption.key.file=${file}`)
       await io.out.write(
         `created key ${key.id}; back up ${file}, because the data is lost without it\n`,

@@ -8,6 +8,7 @@ import { MissingKeyError, type Keyring } from '../../../../encryption/keyring.ts
 import { directoryKeyId } from '../../../../log/encrypted/directory-keys.ts'
 import { openDisk } from '../../../../platform/disk.ts'
 import type { ObjectStore } from '../../../../ports/object-store.ts'
+import { decodeOwner } from '../../../../tier/bucket/claim.ts'
 import { PLAINTEXT, UNREADABLE, scanKeyUsage } from '../../../../tier/encryption/key-usage.ts'
 import { CLUSTER_KEY } from '../../../../tier/keys.ts'
 import type { Io } from '../../../io.ts'
@@ -71,12 +72,16 @@ async function countObjects(
   usageOf: (id: string) => Usage,
 ): Promise<void> {
   // A mistyped prefix would make every key look unused.
-  if ((await store.head(CLUSTER_KEY)) === null) {
+  const owner = await store.get(CLUSTER_KEY)
+  if (owner === null) {
     throw new OperatingError(
       'absent',
       `${store.traits.url} is not an archive: it has no ${CLUSTER_KEY}; check bucket and prefix`,
     )
   }
+  const { url } = store.traits
+  if (decodeOwner(url, owner.bytes).closure !== 'closed')
+    await io.err.write(`warning: ${url} is not closed, so plaintext in it counts\n`)
   const progress = startProgress(io, 'examined', 'objects')
   let count = 0
   let total = 0

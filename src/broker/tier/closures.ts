@@ -1,0 +1,60 @@
+// Records in the metadata how far each bucket refuses plaintext. A writer of the bucket cannot
+// change that record. tier/encryption/closure.ts has the states.
+//
+// An open bucket may hold plaintext requests that a gateway acknowledged before encryption began.
+// Once its intake has been empty under a key, none is left, and the intake refuses plaintext.
+import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
+import type { ObjectStore, RecordedClosure } from '../../ports/object-store.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import { hasObjects } from '../../tier/bucket/bulk-operations.ts'
+import { CLOSURES_PROPERTY, raiseClosure, readOwner } from '../../tier/bucket/claim.ts'
+import { INTAKE_PREFIX } from '../../tier/intake/intake-keys.ts'
+import { updateProperty, type TierMember } from './membership.ts'
+
+interface Bucket {
+  readonly name: string
+  readonly store: ObjectStore
+}
+
+const idOf = ({ name, store }: Bucket): string => `${name} ${store.traits.url}`
+const parse = (text: string | null | undefined): Partial<Record<string, RecordedClosure>> =>
+  JSON.parse(text ?? '{}') as Record<string, RecordedClosure>
+
+/** Makes a store obey the record. Call it before the store's first use. */
+export function obeyClosure(member: TierMember, bucket: Bucket): void {
+  const { encryption } = bucket.store.traits
+  if (encryption === undefined) return
+  encryption.recorded = () =>
+    parse(member.image().property(CLOSURES_PROPERTY))[idOf(bucket)] ?? 'open'
+}
+
+/** Updates the record of a claimed bucket, and closes the bucket again if it was reopened. */
+export async function recordClosure(
+  { member, telemetry }: { readonly member: TierMember; readonly telemetry: Telemetry },
+  bucket: Bucket,
+): Promise<void> {
+  const { name, store } = bucket
+  const { encryption } = store.traits
+  if (encryption === undefined) return
+  const wasClosed = encryption.closure === 'closed'
+  // An older broker would not maintain the record. It refuses a closed bucket by itself.
+  if (!wasClosed && !member.image().isAlone && !hasLevel(member.image(), HISTORY_LEVEL)) return
+  const owner = await readOwner(store)
+  if (owner === null) return
+  if (wasClosed && owner.closure !== 'closed') {
+    telemetry.log('error', 'closed bucket was reopened', { store: name })
+    await raiseClosure(store, 'closed')
+  }
+  const encrypts = encryption.activeKeyId !== null
+  const mayDrain = encrypts && typeof owner.keyId === 'string' && encryption.recorded() === 'open'
+  const isDrained = mayDrain && !(await hasObjects(store, INTAKE_PREFIX))
+  await updateProperty(member, CLOSURES_PROPERTY, (text) => {
+    const all = parse(text)
+    let state = all[idOf(bucket)] ?? 'open'
+    if (state === 'closed' || encryption.closure === 'closed') state = 'closed'
+    else if (isDrained) state = 'drained'
+    // The operator has turned encryption off, so gateways may work without a key again.
+    else if (!encrypts && typeof owner.keyId !== 'string') state = 'open'
+    return JSON.stringify({ ...all, [idOf(bucket)]: state })
+  })
+}

@@ -1,0 +1,162 @@
+// `key apply` puts every object of a bucket under the active master key, and closes the bucket to
+// plaintext. It keeps no state of its own, so an interrupted run is simply repeated.
+//
+// Encrypting an object vouches for it. The bucket cannot prove that its plaintext is old, so only
+// the operator's flag permits that.
+import { Command } from 'commander'
+import { OperatingError, UsageError, asError, isDamage } from '../../../../base/errors.ts'
+import { MiB } from '../../../../base/units.ts'
+import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
+import { ENCRYPTED_ONLY } from '../../../../encryption/key-list.ts'
+import { MissingKeyError } from '../../../../encryption/keyring.ts'
+import { sleep } from '../../../../flow/backoff.ts'
+import { Semaphore } from '../../../../flow/semaphore.ts'
+import { CLOSURES_PROPERTY, raiseClosure } from '../../../../tier/bucket/claim.ts'
+import { CLOSURE_AGE_MS_MAX } from '../../../../tier/encryption/closure.ts'
+import { coverageOf } from '../../../../tier/encryption/coverage.ts'
+import { encryptedStore } from '../../../../tier/encryption/encrypted-store.ts'
+import { PLAINTEXT, SCANS_MAX, scanKeyUsage } from '../../../../tier/encryption/key-usage.ts'
+import { rewriteObject, type RewritePorts } from '../../../../tier/encryption/rewrite.ts'
+import { kindOf } from '../../../../tier/kinds.ts'
+import type { Io } from '../../../io.ts'
+import { openKeyring } from '../../../master-keys.ts'
+import { megabytes, printFields, startProgress } from '../../../output.ts'
+import type { Services, TierTools } from '../../../services.ts'
+import { newestImage, readArchiveOwner, withStore } from '../../tier/archives.ts'
+import type { ArchivePorts, StoreFlags } from '../../tier/archives.ts'
+
+type Ports = RewritePorts & Pick<TierTools, 'clock' | 'crypto'>
+
+/** Options of `applyKey`. */
+export interface ApplyOptions {
+  readonly trustPlaintext?: true
+  onRewritten?(bytes: number): void
+}
+
+/** The result of `applyKey`. */
+export interface Applied {
+  readonly isClosed: boolean
+  /** The number of objects that are not under the active key, and the reasons of the first. */
+  readonly left: number
+  readonly reasons: readonly string[]
+  /** The objects of Iceberg tables, which stay plaintext. */
+  readonly tableObjects: number
+}
+
+interface Pass extends Omit<Applied, 'isClosed'> {
+  /** Whether no object was rewritten or may yet change by itself. */
+  readonly isSettled: boolean
+  readonly sawPlaintext: boolean
+}
+
+const PASSES_MAX = 4
+const REASONS_MAX = 20
+/** Objects are rewritten in memory. A larger one runs alone. */
+const MEMORY_BYTES = 256 * MiB
+/** The time for every process to notice a new state, with a margin for the rates of clocks. */
+const NOTICE_MS = CLOSURE_AGE_MS_MAX + 500
+
+/** Rewrites and closes a bucket. One bad object stops no other. Throws the store's errors. */
+export async function applyKey(ports: Ports, options: ApplyOptions): Promise<Applied> {
+  const { keyring, clock, crypto } = ports
+  const store = encryptedStore(ports.store, keyring, { clock })
+  await checkBrokers({ store, crypto }, keyring.activeId)
+  const wasClosed = (await raiseClosure(store, 'closing')) === 'closed'
+  // After this, no put of plaintext succeeds, so a listing shows all that there will be.
+  if (!wasClosed) await sleep(clock, NOTICE_MS)
+  let last = await pass(ports, options)
+  for (let count = 1; count < PASSES_MAX && !last.isSettled; count++) {
+    if (count > 1) await sleep(clock, NOTICE_MS)
+    last = await pass(ports, options)
+  }
+  const closes = !wasClosed && !last.sawPlaintext
+  if (closes) await raiseClosure(store, 'closed').then(() => sleep(clock, NOTICE_MS))
+  return { ...last, isClosed: wasClosed || closes }
+}
+
+/** Throws `refused` unless the brokers can read what this command writes. */
+async function checkBrokers(ports: ArchivePorts, activeId: string): Promise<void> {
+  const refusal = (why: string): Error =>
+    new OperatingError('refused', `Cannot rewrite ${ports.store.traits.url}: ${why}`)
+  const { keyId = null, closure } = await readArchiveOwner(ports.store)
+  if (keyId !== activeId) {
+    const used = keyId === null ? 'do not encrypt it' : `use master key ${keyId}`
+    throw refusal(`its brokers ${used}; restart all brokers and gateways with key ${activeId}`)
+  }
+  if (closure !== undefined) return
+  const image = await newestImage(ports)
+  if (image !== null && hasLevel(image, HISTORY_LEVEL)) return
+  if (image?.isAlone === true && image.property(CLOSURES_PROPERTY) !== undefined) return
+  throw refusal(
+    `it has no snapshot of brokers at level ${HISTORY_LEVEL} of stratalog.version; upgrade all ` +
+      'gateways and brokers, and wait for tier.snapshot.interval.ms',
+  )
+}
+
+async function pass(ports: Ports, options: ApplyOptions): Promise<Pass> {
+  const memory = new Semaphore({ unitsMax: MEMORY_BYTES, waitersMax: SCANS_MAX })
+  const reasons: string[] = []
+  const result = { left: 0, reasons, tableObjects: 0, isSettled: true, sawPlaintext: false }
+  async function visit(key: string, size: number, isPlaintext: boolean): Promise<string> {
+    if (size === 0) return 'it is empty'
+    result.sawPlaintext ||= isPlaintext
+    if (coverageOf(key) === 'names') return 'a broker has started with another active key'
+    // A drain orders requests by the time of their upload, which a rewrite would change.
+    if (kindOf(key) === 'intake') {
+      result.isSettled = false
+      return 'a broker must drain it'
+    }
+    if (isPlaintext && options.trustPlaintext !== true)
+      return 'it is plaintext; add --trust-plaintext if it is from before encryption, or delete it'
+    if (await memory.with(size, () => rewriteObject(ports, key, isPlaintext)))
+      options.onRewritten?.(size)
+    result.isSettled = false
+    return 'a broker or gateway still writes without the active key; restart it with that key'
+  }
+  await scanKeyUsage(ports.store, async (keyId, size, key) => {
+    if (coverageOf(key) === 'plain') result.tableObjects++
+    else if (keyId !== ports.keyring.activeId) {
+      const why = await visit(key, size, keyId === PLAINTEXT).catch((error: unknown) => {
+        if (error instanceof MissingKeyError || isDamage(error)) return asError(error).message
+        throw error
+      })
+      if (result.left++ < REASONS_MAX) reasons.push(`${key}: ${why}`)
+    }
+  })
+  return result
+}
+
+/** The `key apply` command. */
+export const applyCommand = (io: Io, tier: NonNullable<Services['tier']>): Command =>
+  withStore(new Command('apply'))
+    .description('rewrite a bucket under the active key, and close it to plaintext for good')
+    .option('--trust-plaintext', 'also encrypt the plaintext objects, and so vouch for them')
+    .action(async (flags: StoreFlags & ApplyOptions) => {
+      const keyring = await openKeyring(flags.keyFile)
+      if (keyring === null) throw new UsageError('Name the master keys with --key-file')
+      const tools = await tier()
+      const store = await tools.openStore(flags.store)
+      const progress = startProgress(io, 'rewritten', 'objects')
+      let [objects, bytes] = [0, 0]
+      const onRewritten = (size: number): void => progress.show(++objects, (bytes += size))
+      const applying = applyKey({ ...tools, store, keyring }, { ...flags, onRewritten })
+      const { isClosed, left, reasons, tableObjects } = await applying.finally(() => {
+        progress.clear()
+        return store.close()
+      })
+      const json = flags.json === true
+      const [key, rewritten] = [keyring.activeId, json ? bytes : megabytes(bytes)]
+      const state = isClosed ? 'closed' : 'closing'
+      await printFields(io, { key, state, objects, rewritten, left }, json)
+      for (const reason of reasons) await io.err.write(`warning: ${reason}\n`)
+      if (tableObjects > 0) {
+        const remedy = 'iceberg.enable=false deletes them'
+        await io.err.write(`warning: ${tableObjects} Iceberg objects stay plaintext; ${remedy}\n`)
+      }
+      if (left > 0) {
+        const text = `${left} objects are not under key ${key}: keep the older keys, and run this`
+        throw new OperatingError('refused', `${text} again after acting on the warnings`)
+      }
+      if (json || keyring.isEncryptedOnly) return
+      await io.out.write(`once all stores are closed, add a line ${ENCRYPTED_ONLY} to the keys\n`)
+    })
