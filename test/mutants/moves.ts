@@ -33,11 +33,6 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     'counts ? found',
     'true ? found',
   ),
-  'conversion-deletes-first': bug(
-    'tier/encryption/rewrite',
-    'const target = convertedKey(key)',
-    'const target = convertedKey(key); await store.delete([key])',
-  ),
   'copy-never-promoted': bug(
     'tier/mirror/promote-copy',
     'copy.isCopy && isComplete',

@@ -17,10 +17,10 @@ const BATCH_MAX = 1_000
 /** The number of objects that a scan visits at once. */
 export const SCANS_MAX = 32
 
-/** Calls `onObject` with the master key id and size of each object. `store` must not decrypt. */
+/** Awaits `onObject` with the master key id and size of each object. `store` must not decrypt. */
 export async function scanKeyUsage(
   store: ObjectStore,
-  onObject: (keyId: string, bytes: number, key: string) => void | Promise<void>,
+  onObject: (keyId: string, bytes: number, key: string) => unknown,
 ): Promise<void> {
   const batch: ListedObject[] = []
   const flush = (): Promise<void> =>

@@ -81,7 +81,7 @@ describe('decodeOwner()', () => {
   })
 
   it('explains how to handle a newer format', () => {
-    const bytes = new TextEncoder().encode(JSON.stringify({ format: 3 }))
+    const bytes = new TextEncoder().encode(JSON.stringify({ format: 4 }))
     expect(() => decodeOwner('there', bytes)).toThrow('use the newer Stratalog that wrote it')
   })
 

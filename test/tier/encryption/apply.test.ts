@@ -13,7 +13,7 @@ import { MiB } from '../../../src/base/units.ts'
 import { openKeyring } from '../../../src/cli/master-keys.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
-import { listAll } from '../../../src/tier/bucket/bulk-operations.ts'
+import { firstObjects, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { decodeOwner, encodeOwner } from '../../../src/tier/bucket/claim.ts'
 import { CLUSTER_KEY } from '../../../src/tier/keys.ts'
 import { runCli } from '../../cli/harness.ts'
@@ -64,7 +64,7 @@ const start = (keys: Record<string, string>): Promise<RunningBroker> =>
 
 /** Runs the broker until the test ends, and waits for its first snapshot. */
 async function startEncrypting(): Promise<void> {
-  const snapshots = (): Promise<unknown> => Array.fromAsync(listAll(raw, 'meta/'))
+  const snapshots = (): Promise<unknown> => firstObjects(raw, 'meta/', 100)
   const before = await snapshots()
   const broker = await start({ 'encryption.key.file': keyFile })
   onTestFinished(() => broker.close())

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
-import { listAll } from '../../../src/tier/bucket/bulk-operations.ts'
+import { firstObjects, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { encodeOwner } from '../../../src/tier/bucket/claim.ts'
 import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { rewriteObject } from '../../../src/tier/encryption/rewrite.ts'
@@ -66,7 +66,7 @@ test.each(Object.entries(KEYS).flatMap(([kind, key]) => (key === null ? [] : { k
     expect(await text(store, key)).not.toBe('old')
     await rewriteObject({ store: raw, keyring }, key, true)
     expect(await text(store, key)).toBe('old')
-    const stored = await Array.fromAsync(listAll(raw, key))
+    const stored = await firstObjects(raw, key, 2)
     expect(stored.map((one) => [kindOf(one.key), one.size])).toEqual([[kind, 131]])
   },
 )
@@ -74,10 +74,11 @@ test.each(Object.entries(KEYS).flatMap(([kind, key]) => (key === null ? [] : { k
 test.each([1, 2])('Both forms of a segment are one object, in pages of %i', async (limit) => {
   const { raw, store } = await holding(SEGMENT)
   await store.put(`${SEGMENT}.enc`, bytes('old'))
-  const listed = await Array.fromAsync(listAll(store, TOPIC, limit))
+  const listed = []
+  for await (const object of listAll(store, TOPIC, limit)) listed.push(object)
   expect(listed).toMatchObject([{ key: SEGMENT, size: 3 }])
   await store.delete([SEGMENT])
-  expect(await Array.fromAsync(listAll(raw, TOPIC))).toEqual([])
+  expect(await firstObjects(raw, TOPIC, 1)).toEqual([])
 })
 
 test('A repair replaces plaintext that is not converted yet', async () => {
@@ -103,6 +104,13 @@ test.each([HEAD, SEGMENT])('A plaintext put fails if the bucket closes meanwhile
   await expect(store.put(key, bytes('new'))).rejects.toMatchObject({ kind: 'retry' })
   await store.put(key, bytes('new'))
   expect(await text(store, key)).toBe('new')
+})
+
+test('A conversion whose upload fails keeps the plaintext', async () => {
+  const { raw, store } = await holding(SEGMENT)
+  const failing = withPut(raw, () => Promise.reject(new Error('outage')))
+  await expect(rewriteObject({ store: failing, keyring }, SEGMENT, true)).rejects.toThrow('outage')
+  expect(await text(store, SEGMENT)).toBe('old')
 })
 
 test("A rewrite yields to a broker's change", async () => {
