@@ -62,7 +62,6 @@ import { inspectVolume } from './platform/machine/volume.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'
 import { createNetwork } from './platform/network.ts'
 import { readBootId } from './platform/process/boot-id.ts'
-import { tlsWarnings } from './platform/process/runtime.ts'
 import { readClusterKey, readSecretFile } from './platform/process/secret-files.ts'
 import { THREAD_LIMITS, ThreadPool } from './platform/process/threads.ts'
 import { readUrl } from './platform/read-url.ts'
@@ -148,9 +147,7 @@ async function assemble(
     ...((isClustered || values.internal.isChosen) && { base: { node: values.nodeId } }),
   })
   cleanups.push(() => telemetry.close())
-  const storeUrls = [values.storeUrl, ...values.mirrors.map(({ url }) => url)]
-  for (const about of [...warnings, ...tlsWarnings(storeUrls)])
-    telemetry.log('warn', 'configuration warning', { about })
+  for (const about of warnings) telemetry.log('warn', 'configuration warning', { about })
   const clusterKey = values.clusterKeyFile === null ? null : readClusterKey(values.clusterKeyFile)
   const tls = await openTls(settings, telemetry)
   cleanups.push(() => tls?.close())

@@ -6,6 +6,7 @@
 import { Redis } from 'ioredis'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
+import { guardDenoTls } from '../tls/deno-guard.ts'
 
 /** Address and credentials of a Redis server. */
 export interface RedisAddress {
@@ -73,6 +74,7 @@ export class RedisLink {
     this.#ports = ports
     this.#backoffMs = ports.restMs ?? BACKOFF_MS
     this.#logFields = { server: `${address.host}:${address.port}`, use }
+    if (address.tls) guardDenoTls()
     this.#redis = new Redis({ ...OPTIONS, ...address, retryStrategy: () => this.#onDisconnect() })
     this.#redis.on('ready', () => this.#onReady())
     this.#redis.on('error', (error: Error) => {

@@ -31,6 +31,7 @@ import { ResponseError } from './shared/failure.ts'
 import { bareEtag, encodeStrictly } from './shared/http.ts'
 import { nativeCrc32c } from './shared/native-crc32c.ts'
 import { defaultTrust } from './shared/tls-context.ts'
+import { guardDenoTls } from '../tls/deno-guard.ts'
 
 /** Location, credentials and upload options of a bucket. */
 export interface S3Options extends S3StoreOptions {
@@ -59,6 +60,8 @@ const SOCKETS_MAX = 128
 export async function openS3Store(options: S3Options): Promise<ObjectStore> {
   const { endpoint, region, credentials } = options
   const agent = { keepAlive: true, maxSockets: SOCKETS_MAX }
+  // The SDK fetches credentials over TLS even for a plaintext endpoint.
+  guardDenoTls()
   const client = new S3Client({
     ...(endpoint === undefined ? {} : { endpoint }),
     ...(region === undefined ? {} : { region }),

@@ -6,7 +6,6 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
-import { tlsWarnings } from '../../src/platform/process/runtime.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { openParquet } from '../archive/parquet.ts'
 import { standaloneDeps } from '../standalone-gateway.ts'
@@ -25,8 +24,6 @@ export interface GatewayServer extends HttpServer {
 export async function startGateway(options: GatewayOptions): Promise<GatewayServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
-  for (const about of tlsWarnings([url, cache ?? null, ...Object.values(options.mirrors ?? {})]))
-    log('warn', 'configuration warning', { about })
   const store = url === null ? null : await openObjectStore(url, environment)
   const mirrors: { name: string; store: ObjectStore }[] = []
   for (const [name, at] of Object.entries(options.mirrors ?? {})) {

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { openDisk } from '../../src/platform/disk.ts'
-import { tlsWarnings } from '../../src/platform/process/runtime.ts'
 import { startHolder } from './lock-holder-process.ts'
 
 const script = join(import.meta.dirname, 'runtime-check.ts')
@@ -40,9 +39,3 @@ for (const [runtime, flags] of commands) {
     fs.rmSync(root, { recursive: true })
   })
 }
-
-it('tlsWarnings() warns only on Deno, and only of remote stores and caches', () => {
-  expect(tlsWarnings([null, 's3://bucket'], 'deno')).toEqual([expect.stringContaining('forged')])
-  expect(tlsWarnings(['file:///store', 'redis://cache'], 'deno')).toEqual([])
-  expect(tlsWarnings(['s3://bucket'], 'node')).toEqual([])
-})

@@ -1,6 +1,7 @@
 // Lets the connections of one client share a TLS context. Node builds one for each attempt, in
 // native memory that V8 does not count, so retries during an outage would pile up tens of MiB.
 import * as tls from 'node:tls'
+import { guardDenoTls } from '../../tls/deno-guard.ts'
 
 /** Whether the runtime is Node, and not Deno or Bun. */
 export const IS_NODE: boolean =
@@ -10,5 +11,7 @@ export const IS_NODE: boolean =
 export type Trust = Pick<tls.ConnectionOptions, 'secureContext'>
 
 /** Builds one context that trusts the runtime's authorities. */
-export const defaultTrust = (): Trust =>
-  IS_NODE ? { secureContext: tls.createSecureContext() } : {}
+export function defaultTrust(): Trust {
+  guardDenoTls()
+  return IS_NODE ? { secureContext: tls.createSecureContext() } : {}
+}

@@ -24,6 +24,7 @@ export async function dial(
 ): Promise<Socket> {
   const { host, port } = address
   const name = isIP(host) === 0 ? { servername: host } : {}
+  if (tls) (await import('../../../adapters/tls/deno-guard.ts')).guardDenoTls()
   const socket =
     tls === undefined
       ? connect({ host, port })

@@ -24,10 +24,10 @@ export function issue(
   )
 }
 
-const parsed = ({ cert }: KeyedCertificate): Certificate =>
+export const parsed = ({ cert }: KeyedCertificate): Certificate =>
   Certificate.fromBER(Uint8Array.from(new X509Certificate(cert).raw))
 
-async function signed(certificate: Certificate, key: string): Promise<string> {
+export async function signed(certificate: Certificate, key: string): Promise<string> {
   const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' })
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256' }
   const signer = await crypto.subtle.importKey('pkcs8', der, algorithm, false, ['sign'])
