@@ -30,15 +30,21 @@ export async function openSecurity(options: GatewayOptions, clock: Clock): Promi
   const password = textOf('--password-file', passwordFile)
   const apiKey = textOf('--api-key-file', apiKeyFile)
   const authorization = authorizationOf({ user, password, apiKey })
-  const ca = textOf('--tls-ca', tlsCa)
-  if (ca !== undefined && !options.brokers.every((url) => url.startsWith('https:'))) {
+  if (tlsCa !== undefined && !options.brokers.every((url) => url.startsWith('https:'))) {
     throw new UsageError('--tls-ca needs https:// addresses in --brokers')
   }
   const client =
-    ca === undefined
+    tlsCa === undefined
       ? null
-      : (await import('../../src/platform/http/trusting-fetch.ts')).trustingFetch(ca)
-  const listener = await openListener(options, clock)
+      : (await import('../../src/platform/http/reloading-fetch.ts')).reloadingFetch(
+          tlsCa,
+          clock,
+          options.log,
+        )
+  const listener = await openListener(options, clock).catch((error: unknown) => {
+    client?.close()
+    throw error
+  })
   return {
     toBrokers: { authorization, ...(client && { brokerFetch: client.fetch }) },
     tls: listener?.tls,

@@ -136,7 +136,7 @@ class Acceptor {
       trustPartialChains(server)
       sendAlerts(server, (socket) => this.#pending.get(nameOf(socket))?.socket)
     }
-    server.on('secureConnection', (socket) => this.#verify(socket))
+    server.on('secureConnection', (socket) => this.#verify(socket, current))
     server.on('tlsClientError', (error, socket) => {
       const unverified: unknown = socket.authorizationError
       this.#fail(socket, unverified ?? error)
@@ -146,7 +146,7 @@ class Acceptor {
   }
 
   /** Does not rely on the runtime to enforce `requestCert` and `rejectUnauthorized`. */
-  #verify(socket: tls.TLSSocket): void {
+  #verify(socket: tls.TLSSocket, { trusted }: TlsEndpoint['current']): void {
     socket.on('error', () => socket.destroy())
     const { clients } = this.#endpoint.options
     const peer = clients && (socket.getPeerCertificate() as { readonly raw?: Uint8Array } | null)
@@ -159,6 +159,9 @@ class Acceptor {
     }
     const pending = this.#pending.get(nameOf(socket))
     if (pending === undefined) return void socket.destroy()
+    if (certificate !== undefined && !this.#endpoint.peers.admit(socket, certificate, trusted)) {
+      return this.#fail(socket, 'CERT_UNTRUSTED')
+    }
     this.#forget(pending)
     this.#bySocket.delete(pending.socket)
     this.#service.secured(socket, certificate)

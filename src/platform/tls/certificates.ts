@@ -15,6 +15,7 @@ import type { RejectionReporter, ServerTls } from '../../ports/tls.ts'
 import { contextOptions } from './context.ts'
 import type { Credentials } from './credentials.ts'
 import { loadCredentials } from './credentials.ts'
+import { VerifiedPeers } from './peers.ts'
 
 const POLL_MS = 1000
 /** A failed reload is retried even without a change: the cause can be the clock or a limit. */
@@ -27,6 +28,7 @@ const WARNING_MS = 30 * DAY_MS
 export interface TlsEndpoint {
   readonly options: ServerTls
   readonly reporter: RejectionReporter
+  readonly peers: VerifiedPeers
   /** A reload replaces the object. */
   readonly current: Credentials & { readonly context: SecureContextOptions }
 }
@@ -115,7 +117,8 @@ export class ServerCertificates {
   async open(options: ServerTls, reporter: RejectionReporter): Promise<TlsEndpoint> {
     const seen = await fileState(options)
     const current = await load(options)
-    const entry = { options, reporter, current, seen, loaded: seen, failure: null, warned: null }
+    const endpoint = { options, reporter, current, peers: new VerifiedPeers(current.trusted) }
+    const entry = { ...endpoint, seen, loaded: seen, failure: null, warned: null }
     this.#entries.push(entry)
     this.#warnOfExpiry(entry)
     if (this.#cancel === null) this.#schedule()
@@ -163,7 +166,9 @@ export class ServerCertificates {
       if (before === null && why !== null) throw new UsageError(`The new certificate ${why}`)
       entry.current = next
       entry.loaded = files
-      this.#telemetry.log('info', 'certificate reloaded', { listener, expires: next.leaf.validTo })
+      const closed = await entry.peers.trust(next.trusted)
+      const fields = { listener, expires: next.leaf.validTo, ...(closed > 0 && { closed }) }
+      this.#telemetry.log('info', 'certificate reloaded', fields)
     } catch (error) {
       entry.failure = { files, retryMs: nowMs + RETRY_MS }
       if (failure?.files === files) return

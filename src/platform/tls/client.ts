@@ -64,10 +64,14 @@ export function sharedContext(options: tls.SecureContextOptions): tls.Connection
   return { secureContext }
 }
 
-/** Returns a `connect` that calls `context` for each connection. `advice` replaces all remedies. */
+/**
+ * Returns a `connect` that calls `context` for each connection. `advice` replaces all remedies.
+ * `verified` gets the socket after its handshake, and may destroy it.
+ */
 export function connectorOf(
   context: () => tls.SecureContextOptions,
   advice?: string,
+  verified?: (socket: tls.TLSSocket) => void,
 ): Network['connect'] {
   return async ({ host, port }, open, signal) => {
     const socket = tls.connect({
@@ -79,6 +83,10 @@ export function connectorOf(
     })
     const failure = (error: unknown): Error => failureOf({ host, port }, error, advice)
     const wait = { event: 'secureConnect', signal, failure }
-    return whenConnected(socket, wait, () => openTls(socket, open))
+    return whenConnected(socket, wait, () => {
+      const connection = openTls(socket, open)
+      if (!socket.destroyed) verified?.(socket)
+      return connection
+    })
   }
 }

@@ -88,6 +88,10 @@ function certificatesOf(blocks: readonly string[], { setting }: TlsSource): X509
   }
 }
 
+/** Parses the certificates in PEM text. Throws UsageError if it is incomplete or has none. */
+export const pemCertificates = (text: string, setting: string): X509Certificate[] =>
+  certificatesOf(pemBlocks(text, setting), { setting, text })
+
 const isKey = (block: string): boolean => /^-----BEGIN [A-Z ]*PRIVATE KEY-/.test(block)
 
 function keyOf(blocks: readonly string[], { setting }: TlsSource, options: ServerTls): KeyObject {

@@ -1,6 +1,7 @@
 // Implements the Network port over TLS for a broker's Kafka listeners and its internal listener. On
 // the internal listener both sides present a certificate, and the dialer also checks the host name.
 import { isIP } from 'node:net'
+import type { TLSSocket } from 'node:tls'
 import { UsageError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { CertificateFacts } from '../../ports/machine.ts'
@@ -59,7 +60,13 @@ export const internalNetwork = (endpoint: TlsEndpoint): Network => ({
     handshakesMax: INTERNAL_HANDSHAKES_MAX,
     plaintextAdvice: INTERNAL_ADVICE,
   }),
-  connect: connectorOf(() => endpoint.current.context, INTERNAL_ADVICE),
+  connect: (...call) => {
+    const { context, trusted } = endpoint.current
+    const track = (socket: TLSSocket): void => {
+      if (!endpoint.peers.admit(socket, socket.getPeerCertificate().raw, trusted)) socket.destroy()
+    }
+    return connectorOf(() => context, INTERNAL_ADVICE, track)(...call)
+  },
 })
 
 /**

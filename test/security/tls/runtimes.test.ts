@@ -328,9 +328,13 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     expect(String((await once(socket, 'message'))[0])).toBe(ALICE)
   })
 
-  test('new files apply to new connections, and established ones continue', async () => {
-    const established = connect('REQUIRED', alice)
-    await once(established, 'secureConnect')
+  test('new files apply to new connections, and end only those of a removed CA', async () => {
+    const established = connect('REQUESTED')
+    const certified = connect('REQUIRED', alice)
+      .on('error', () => undefined)
+      .resume()
+    onTestFinished(() => void certified.destroy())
+    await Promise.all([established, certified].map((socket) => once(socket, 'secureConnect')))
     const renewed = await issue('server', otherCa)
     folder.write('server.pem', renewed.cert + renewed.key)
     folder.write('ca.pem', otherCa.cert)
@@ -340,7 +344,8 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     expect(await who('REQUIRED', trusting)).toBe(name)
     if (isMutual) expect(await who('REQUIRED', { ...trusting, ...alice })).toBe('')
     expect(String(await exchange(connect('http', trusting), GET))).toMatch(name)
-    expect(String(await exchange(established, '?'))).toBe(ALICE)
+    expect(String(await exchange(established, '?'))).toBe('anonymous')
+    await expect.poll(() => certified.closed).toBe(isMutual)
   })
 
   test('the process ends once its listeners are closed', async () => {
