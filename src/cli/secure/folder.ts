@@ -25,6 +25,7 @@ import {
   readDocument,
 } from './addresses.ts'
 import type { Edits } from './addresses.ts'
+import { parseReplacement, REPLACEMENT_FILE, withTrust, type Replacement } from './ca-steps.ts'
 import { issueCertificate } from './certificates.ts'
 import type { CertificateRequest, KeyedCertificate } from './certificates.ts'
 import { javaProperties } from '../../security/client-settings.ts'
@@ -59,11 +60,16 @@ export interface BrokerChange {
   readonly updated: readonly string[]
 }
 
-interface Authority {
+interface Brokers {
   /** The current brokers, as their settings describe them. */
   readonly brokers: readonly PlannedBroker[]
   /** The entries of brokers.json, including removed brokers. */
   readonly recorded: readonly PlannedBroker[]
+}
+
+interface Authority extends Brokers {
+  /** The text of ca.crt. It has two CAs while one replaces the other. */
+  readonly trusted: string
   readonly brokerCa: KeyedCertificate
   readonly clientCa: KeyedCertificate
 }
@@ -248,14 +254,14 @@ export async function addClient(
       `${folder} exists; renew it with: stratalog secure renew --client ${name} --dir ${dir}`,
     )
   }
-  const { brokers, brokerCa, clientCa } = await readAuthority(dir)
+  const { brokers, trusted, clientCa } = await readAuthority(dir)
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
   const bootstrap = bootstrapOf(brokers, 'mtls')
   await createTree(folder, {
-    'ca.crt': brokerCa.cert,
+    'ca.crt': trusted,
     'client.pem': pem(issued),
     'profile.yaml': profile(bootstrap, { 'tls-cert': 'client.pem' }),
-    'java.properties': javaProperties(brokerCa.cert, issued),
+    'java.properties': javaProperties(trusted, issued),
   })
   return { folder, bootstrap, expires: expiryOf(issued) }
 }
@@ -276,7 +282,7 @@ export async function renewBrokers({ dir, days }: FolderOptions): Promise<Renewa
 /** Replaces the key and the certificate of a client. */
 export async function renewClient({ dir, days }: FolderOptions, name: string): Promise<Renewal> {
   const path = clientFolder(dir, name)
-  const { brokerCa, clientCa } = await readAuthority(dir)
+  const { trusted, clientCa } = await readAuthority(dir)
   if (!existsSync(path)) {
     throw new UsageError(
       `There is no ${path}; create it with: stratalog secure client ${name} --dir ${dir}`,
@@ -284,7 +290,7 @@ export async function renewClient({ dir, days }: FolderOptions, name: string): P
   }
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
   await replaceFile(join(path, 'client.pem'), pem(issued))
-  await replaceFile(join(path, 'java.properties'), javaProperties(brokerCa.cert, issued))
+  await replaceFile(join(path, 'java.properties'), javaProperties(trusted, issued))
   return { path, expires: expiryOf(issued) }
 }
 
@@ -297,46 +303,67 @@ export async function issueForGateway(
   names: readonly string[],
 ): Promise<{ readonly folder: string; readonly brokers: string[]; readonly expires: string }> {
   const hosts = [...new Set(names.map(parseCertifiedName))]
-  const { brokers, brokerCa } = await readAuthority(dir)
+  const { brokers, brokerCa, trusted } = await readAuthority(dir)
   const folder = join(dir, 'gateways', must(hosts[0], 'There is a host').replace(/[*:]/g, '_'))
   const issued = await issue({ commonName: 'gateway', hosts, isServerOnly: true }, brokerCa, days)
-  await replaceFile(join(folder, 'ca.crt'), brokerCa.cert)
+  await replaceFile(join(folder, 'ca.crt'), trusted)
   await replaceFile(join(folder, 'gateway.pem'), pem(issued))
   return { folder, brokers: bootstrapOf(brokers, 'https'), expires: expiryOf(issued) }
 }
 
-async function readAuthority(dir: string): Promise<Authority> {
+/** Runs `work` on the files of `authority`, and explains its failure. */
+async function inAuthority<T>(
+  dir: string,
+  work: (read: (name: string) => Promise<string>, folder: string) => Promise<T>,
+): Promise<T> {
   const folder = join(dir, 'authority')
   if (!existsSync(folder)) {
     throw new UsageError(
       `There is no ${folder}; set --dir to the folder of 'stratalog secure init'`,
     )
   }
-  const read = (name: string): Promise<string> => readText(join(folder, name), 'the file')
-  const readCa = async (name: string): Promise<KeyedCertificate> => {
-    const ca = { cert: await read(`${name}.crt`), key: await read(`${name}.key`) }
-    if (new X509Certificate(ca.cert).checkPrivateKey(createPrivateKey(ca.key))) return ca
-    throw new UsageError(`${name}.key in ${folder} is not the key of ${name}.crt; restore both`)
-  }
   try {
-    const recorded = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
-    for (const { hosts } of recorded) hosts.forEach(parseCertifiedName)
-    const current = recorded.filter(({ isRemoved }) => isRemoved !== true)
-    const brokers = await Promise.all(current.map((broker) => asConfigured(dir, broker)))
-    return {
-      brokers,
-      recorded,
-      brokerCa: await readCa('broker-ca'),
-      clientCa: await readCa('client-ca'),
-    }
+    return await work((name) => readText(join(folder, name), 'the file'), folder)
   } catch (cause) {
     if (cause instanceof UsageError) throw cause
     throw new UsageError(`A file in ${folder} is damaged; restore it from a backup`, { cause })
   }
 }
 
+/** Returns the brokers of a folder. Throws UsageError. */
+export const readBrokers = (dir: string): Promise<Brokers> =>
+  inAuthority(dir, async (read) => {
+    const recorded = JSON.parse(await read(BROKERS_FILE)) as PlannedBroker[]
+    for (const { hosts } of recorded) hosts.forEach(parseCertifiedName)
+    const current = recorded.filter(({ isRemoved }) => isRemoved !== true)
+    const brokers = await Promise.all(current.map((broker) => asConfigured(dir, broker)))
+    return { brokers, recorded }
+  })
+
+/** Returns the latest replacement of a CA, if there was one. Throws UsageError. */
+export async function readReplacement(dir: string): Promise<Replacement | null> {
+  const path = join(dir, 'authority', REPLACEMENT_FILE)
+  return existsSync(path) ? parseReplacement(await readText(path, 'the file')) : null
+}
+
+const readAuthority = (dir: string): Promise<Authority> =>
+  inAuthority(dir, async (read, folder) => {
+    const replacement = await readReplacement(dir)
+    if (replacement?.isDone === false)
+      throw new UsageError(`First repeat the interrupted step '${replacement.step}' of replace-ca`)
+    const readCa = async (name: string): Promise<KeyedCertificate> => {
+      const ca = { cert: await read(`${name}.crt`), key: await read(`${name}.key`) }
+      if (new X509Certificate(ca.cert).checkPrivateKey(createPrivateKey(ca.key))) return ca
+      throw new UsageError(`${name}.key in ${folder} is not the key of ${name}.crt; restore both`)
+    }
+    const brokers = await readBrokers(dir)
+    const brokerCa = await readCa('broker-ca')
+    const trusted = replacement ? withTrust(brokerCa.cert, 'broker', replacement) : brokerCa.cert
+    return { ...brokers, trusted, brokerCa, clientCa: await readCa('client-ca') }
+  })
+
 /** The random suffix lets a client trust the CAs of several clusters. */
-function createCa(kind: string): Promise<KeyedCertificate> {
+export function createCa(kind: string): Promise<KeyedCertificate> {
   const commonName = `Stratalog ${kind} CA ${randomBytes(4).toString('hex')}`
   return issue({ commonName, hosts: [] }, null, CA_DAYS)
 }

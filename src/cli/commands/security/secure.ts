@@ -1,12 +1,13 @@
 // The subcommands of `secure` create and maintain the folder that holds a cluster's certificates,
-// keys and settings. They work offline. This file parses flags and prints results, and
-// src/cli/secure does the work.
+// keys and settings. Only `replace-ca` asks the brokers. This file parses flags and prints results,
+// and src/cli/secure does the work.
 import { join } from 'node:path'
-import { Command, Option } from 'commander'
+import { Argument, Command, Option } from 'commander'
 import type { Io } from '../../io.ts'
 import { printRows } from '../../output.ts'
 import { clientSettings } from '../../../security/client-settings.ts'
 import type { ClientAccess } from '../../../security/client-settings.ts'
+import type { CaKind, CaStep } from '../../secure/ca-steps.ts'
 import {
   addressOf,
   bootstrapOf,
@@ -37,6 +38,12 @@ interface InitFlags extends BrokerFlags {
   readonly encrypt?: true
 }
 
+interface ReplaceFlags extends FolderFlags {
+  readonly only?: CaKind
+  readonly profile?: string
+  readonly offline?: true
+}
+
 const DAYS = { min: 1, max: 3650 }
 const SAN_HELP =
   "another name for the certificates, such as a load balancer's or *.DOMAIN; repeatable"
@@ -52,6 +59,7 @@ export function secureCommand(io: Io): Command {
     .addCommand(clientCommand(io))
     .addCommand(gatewayCommand(io))
     .addCommand(renewCommand(io))
+    .addCommand(replaceCaCommand(io))
     .addCommand(credentialCommand(io))
 }
 
@@ -211,6 +219,36 @@ function renewCommand(io: Io): Command {
           : 'Copy the folder to the client. The old certificate is valid until it expires.',
       ])
       await printUpdated(io, await refreshAddresses(flags.dir))
+    })
+}
+
+const AFTER_STEP: Readonly<Record<CaStep, string>> = {
+  trust: "Once all of them trust both the old and the new, take the step 'issue'.",
+  issue: "Once all of them use their new certificates, take the step 'retire'.",
+  retire: 'Each then refuses the old certificates. Back up the folder authority.',
+}
+
+function replaceCaCommand(io: Io): Command {
+  return folderCommand('replace-ca')
+    .description('replace the CAs without an outage: trust, then issue, then retire')
+    .addArgument(new Argument('<step>').choices(Object.keys(AFTER_STEP)))
+    .addOption(new Option('--only <ca>', 'replace only this CA').choices(['broker', 'client']))
+    .option('--profile <file>', "the login for asking the brokers (default: the folder's admin)")
+    .option('--offline', 'do not ask the brokers whether they have the files of the previous step')
+    .action(async (step: CaStep, flags: ReplaceFlags) => {
+      const { dir, offline, profile = join(dir, 'admin/profile.yaml') } = flags
+      const { replaceCa } = await import('../../secure/ca-replacement.ts')
+      const { confirmStep } = await import('../../secure/ca-check.ts')
+      const kinds = await replaceCa(step, {
+        ...flags,
+        confirm: (last) => (offline ? Promise.resolve() : confirmStep(last, profile, io.stopped)),
+      })
+      await printLines(io, [
+        `Took the step '${step}' for the ${kinds.join(' and the ')} CA in ${dir}.`,
+        'Copy the .crt, .pem and .properties files to each broker, gateway and client.',
+        'Brokers and gateways need no restart. Give links from this cluster their files again.',
+        AFTER_STEP[step],
+      ])
     })
 }
 
