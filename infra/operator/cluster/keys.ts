@@ -5,6 +5,14 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import {
+  certifiedNames,
+  isIssuedBy,
+  parseReplacement,
+  REPLACEMENT_FILE,
+  TRUSTSTORES,
+  type Replacement,
+} from '../../../src/cli/secure/ca-steps.ts'
 import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
 import { createFolder, credentialsFile, issue } from '../../../src/cli/secure/folder.ts'
 import { parseCertifiedName, planBrokers } from '../../../src/cli/secure/plan.ts'
@@ -41,6 +49,23 @@ export async function authorityOf(
   const secret = await kube.get(SECRET, secretsOf(cluster).authority)
   const ca = { cert: secretText(secret, `${name}.crt`), key: secretText(secret, `${name}.key`) }
   return ca.key === '' ? null : ca
+}
+
+/** Returns the latest replacement of a CA that the authority's Secret records. */
+export function replacementOf(authority: KubeObject | null): Replacement | null {
+  const text = secretText(authority, REPLACEMENT_FILE)
+  return text === '' ? null : parseReplacement(text)
+}
+
+/** Returns a Secret, after giving its truststores the CAs of a replacement's step. */
+async function trusting(kube: Kube, name: string, to: Replacement | null): Promise<KubeObject> {
+  const secret = await needSecret(kube, name)
+  if (to === null) return secret
+  const changed = Object.entries(TRUSTSTORES)
+    .map(([key, change]) => [key, change(secretText(secret, key), to)] as const)
+    .filter(([key, text]) => text !== secretText(secret, key))
+  const data = { ...secret.data, ...secretData(Object.fromEntries(changed)) }
+  return changed.length === 0 ? secret : kube.save({ ...secret, data })
 }
 
 /** Whether a certificate ends soon, and its CA can issue one that lasts longer. */
@@ -93,19 +118,22 @@ async function renewed(
   context: Context,
   cluster: Stratalog,
   secret: KubeObject,
+  replacement: Replacement | null,
 ): Promise<KubeObject> {
   const ca = await authorityOf(context.kube, cluster, 'broker-ca')
   if (ca === null || cluster.spec.brokers?.tlsSecret) return secret
   const leaf = new X509Certificate(secretText(secret, 'broker.pem'))
   const issuer = new X509Certificate(ca.cert)
+  const old = replacement?.step === 'trust' ? undefined : replacement?.cas.broker?.old
+  const isReplaced = old !== undefined && isIssuedBy(String(leaf), old)
   // Brokers would not trust a certificate of another CA.
-  if (!leaf.verify(issuer.publicKey)) return secret
-  const named = new Set(leaf.subjectAltName?.split(', ').map((one) => one.replace(/^.*?:/, '')))
+  if (!isReplaced && !leaf.verify(issuer.publicKey)) return secret
+  const named = new Set(certifiedNames(leaf))
   const hosts = [...new Set([...named, ...hostsOf(context, cluster)])]
   const request = cluster.metadata.annotations?.[RENEW] ?? ''
   const isAsked = request !== '' && request !== secret.metadata.annotations?.[RENEW]
-  if (!isAsked && hosts.length === named.size && !isDue(leaf, issuer, LIFETIME.renewalDays))
-    return secret
+  const fits = !isReplaced && hosts.length === named.size
+  if (!isAsked && fits && !isDue(leaf, issuer, LIFETIME.renewalDays)) return secret
   const { cert, key } = await issue({ commonName: 'broker-1', hosts }, ca, LIFETIME.validityDays)
   const annotations = { ...secret.metadata.annotations, [RENEW]: request }
   const saved = await context.kube.save({
@@ -129,8 +157,9 @@ export async function ensureKeys(
   // New keys would lock an existing cluster out of its own data.
   if (isNew && !spec.secret && (await kube.get(SECRET, name)) === null)
     await createSecrets(context, cluster)
-  await needSecret(kube, secretsOf(cluster).admin)
-  const own = await renewed(context, cluster, await needSecret(kube, name))
+  const replacement = replacementOf(await kube.get(SECRET, secretsOf(cluster).authority))
+  await trusting(kube, secretsOf(cluster).admin, replacement)
+  const own = await renewed(context, cluster, await trusting(kube, name, replacement), replacement)
   if (spec.encrypt === true && secretText(own, 'encryption.key') === '')
     throw new Error(`spec.encrypt applies only to new keys, and ${name} has no encryption.key`)
   const [tls = null, ...others] = await Promise.all(

@@ -51,7 +51,12 @@ export interface Managed extends KubeObject {
     readonly template?: Template
     readonly volumeClaimTemplates?: readonly { spec: { storageClassName?: string } }[]
   }
-  readonly status?: { readonly observedGeneration?: number; readonly updateRevision?: string }
+  readonly status?: {
+    readonly observedGeneration?: number
+    readonly updateRevision?: string
+    readonly replicas?: number
+    readonly updatedReplicas?: number
+  }
 }
 
 /** The objects that exist, by `Kind/name`. */

@@ -10,6 +10,7 @@ import { isBrief, isOwnedBy, referenceTo, type Kube } from '../kube.ts'
 import type { Pass } from '../loops.ts'
 import { failure, report, type Verdict } from '../status.ts'
 import { holdLevel, observeHealth, raiseLevel } from './brokers.ts'
+import { advanceCa } from './ca.ts'
 import { decide, type Observed, type Shape, type Step } from './decide.ts'
 import { ensureKeys } from './keys.ts'
 import { bytesOf, observeMembers, type Placed } from './members.ts'
@@ -168,7 +169,10 @@ export function clusterPass(context: Context, name: string): Pass {
     if (typeof observed.health !== 'string') status['featureLevel'] = observed.health.level
 
     const decision = decide({ count, featureLevel }, observed)
-    if (decision === null) return restingVerdict(cluster, members, observed)
+    if (decision === null) {
+      const verdict = await advanceCa(context, cluster, live, status)
+      return verdict ?? restingVerdict(cluster, members, observed)
+    }
     if (typeof decision === 'string') return { reason: 'Waiting', message: `Waiting: ${decision}` }
     const message = await take(decision, { kube, cluster, members, apply, admin })
     if ('spread' in decision) status['spread'] = decision.spread

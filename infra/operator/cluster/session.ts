@@ -16,12 +16,9 @@ const SESSION_MS_MAX = 3_600_000
 /** An open connection, with the administrator's name and the CA of the brokers. */
 export type Connection = Cluster & { readonly user: string; readonly ca: string }
 
-async function connect(context: Context, cluster: Stratalog): Promise<Connection> {
+async function connect(context: Context, cluster: Stratalog, ca: string): Promise<Connection> {
   const { name } = cluster.metadata
-  const names = secretsOf(cluster)
-  const admin = await needSecret(context.kube, names.admin)
-  const trusted = cluster.spec.brokers?.tlsSecret || names['broker-1']
-  const ca = secretText(await needSecret(context.kube, trusted), 'ca.crt')
+  const admin = await needSecret(context.kube, secretsOf(cluster).admin)
   const profile = parse(secretText(admin, 'profile.yaml')) as { user?: string } | null
   const user = profile?.user ?? 'admin'
   const password = secretText(admin, 'password').replace(/[\r\n]+$/, '')
@@ -47,7 +44,7 @@ async function connect(context: Context, cluster: Stratalog): Promise<Connection
   return { client, target, http, user, ca, confirmed: new Map() }
 }
 
-/** Opens its connection on demand, and again after a failure or a change of the resource. */
+/** Connects on demand, and again after a failure or a change of the resource or its CA. */
 export class Session {
   #open: { connection: Connection; version: string; endMs: number } | null = null
 
@@ -56,10 +53,12 @@ export class Session {
     cluster: Stratalog,
     work: (connection: Connection) => Promise<Result>,
   ): Promise<Result> {
-    const version = `${cluster.metadata.uid} ${cluster.metadata.generation}`
+    const trusted = cluster.spec.brokers?.tlsSecret || secretsOf(cluster)['broker-1']
+    const ca = secretText(await needSecret(context.kube, trusted), 'ca.crt')
+    const version = `${cluster.metadata.uid} ${cluster.metadata.generation} ${ca}`
     if (this.#open?.version !== version || Date.now() > this.#open.endMs) this.close()
     const endMs = Date.now() + SESSION_MS_MAX
-    this.#open ??= { connection: await connect(context, cluster), version, endMs }
+    this.#open ??= { connection: await connect(context, cluster, ca), version, endMs }
     try {
       await this.#open.connection.client.metadata([])
       return await work(this.#open.connection)
