@@ -12,7 +12,7 @@ import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
 import { measured, serveMetrics } from './server-metrics.ts'
-import { openSecurity } from './server-security.ts'
+import { openSecurity, type ServerSecurity } from './server-security.ts'
 
 /** A listening gateway. */
 export interface GatewayServer extends HttpServer {
@@ -22,6 +22,18 @@ export interface GatewayServer extends HttpServer {
 
 /** Starts a gateway. Resolves once it is listening. */
 export async function startGateway(options: GatewayOptions): Promise<GatewayServer> {
+  const security = await openSecurity(options, createClock())
+  // Its watchers of files would keep the process alive after a failed start.
+  return serveGateway(options, security).catch((error: unknown) => {
+    security.close()
+    throw error
+  })
+}
+
+async function serveGateway(
+  options: GatewayOptions,
+  security: ServerSecurity,
+): Promise<GatewayServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const store = url === null ? null : await openObjectStore(url, environment)
@@ -29,7 +41,6 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayServ
   for (const [name, at] of Object.entries(options.mirrors ?? {})) {
     mirrors.push({ name, store: await openObjectStore(at, environment) })
   }
-  const security = await openSecurity(options, ports.clock)
   const isOpen = auth === null && security.toBrokers.authorization === null
   // Load the Redis client lazily, because most gateways do not use it.
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis

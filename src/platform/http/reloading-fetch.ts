@@ -32,6 +32,7 @@ function endingStreams(client: TrustingFetch): TrustingFetch {
       return new Response(response.body.pipeThrough(new TransformStream(), { signal }), response)
     },
     close: () => {
+      if (closed.signal.aborted) return
       closed.abort()
       client.close()
     },

@@ -1,8 +1,8 @@
 // Ends the connections whose certificates have lost their CA. TLS verifies a peer only in the
 // handshake, so a connection would otherwise outlive the removal of a CA from the truststore.
 //
-// A connection stays if a remaining anchor is its certificate or has signed it. A peer with a longer
-// chain has to reconnect, which leaves the validation of paths to the runtime.
+// A connection stays if a remaining anchor is its certificate or has signed it. A peer with a
+// longer chain has to reconnect, which leaves the validation of paths to the runtime.
 import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
 import { setImmediate } from 'node:timers/promises'

@@ -1,5 +1,5 @@
-// A gateway's client of its brokers, for trust-change.test.ts. It takes the path of its CAs, fetches
-// each URL on its input, and prints the outcomes and its log.
+// A gateway's client of its brokers, for trust-change.test.ts. It takes the path of its CAs,
+// fetches each URL on its input, and prints the outcomes and its log.
 import { createInterface } from 'node:readline'
 import { createClock } from '../../../src/platform/clock.ts'
 import { reloadingFetch } from '../../../src/platform/http/reloading-fetch.ts'

@@ -181,7 +181,7 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
     onTestFinished(() => void listener.close())
     await once(listener, 'listening')
     const { port } = listener.address() as net.AddressInfo
-    const client = run('dial.ts', [JSON.stringify({ ca: issuing.cert }), String(port)])
+    const client = run('dial.ts', [JSON.stringify({ ca: ca.cert + issuing.cert }), String(port)])
     expect(await text(client.stdout)).toBe('hello\n')
   }, 60_000)
 

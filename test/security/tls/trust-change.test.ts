@@ -5,6 +5,7 @@ import { createServer } from 'node:https'
 import * as net from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { text as readAll } from 'node:stream/consumers'
 import { connect } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
@@ -69,6 +70,15 @@ test.each([['node'], ['deno', 'run', '-A'], ['bun']])(
     expect(await once(child, 'exit')).toEqual([0, null])
   },
 )
+
+test('a gateway that fails to start stops watching --tls-ca, and exits', async () => {
+  const line = `gateway --http ${HOST}:0 --brokers ${(await serve(old)).url} --cache bad --tls-ca`
+  const command = join(import.meta.dirname, '../../../bin/stratalog')
+  const child = spawn(command, [...line.split(' '), truststore()(old.cert)])
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const [error] = await Promise.all([readAll(child.stderr), once(child, 'exit')])
+  expect(error).toContain('Cannot use --cache')
+})
 
 test('a broker ends what it has dialed, and a handshake that spans the removal', async () => {
   const [trust, own, rejected] = [truststore(), await issue('own', next), vi.fn()]
