@@ -6,7 +6,6 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { serve, type HttpServer } from '../../src/platform/http-server.ts'
-import { tlsWarnings } from '../../src/platform/process/runtime.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { openParquet } from '../archive/parquet.ts'
 import { followAuthFile } from '../auth/auth-file.ts'
@@ -14,7 +13,7 @@ import { standaloneDeps } from '../standalone-gateway.ts'
 import { GATEWAY_LIMITS, createGateway } from '../gateway.ts'
 import type { GatewayOptions } from './options.ts'
 import { measured, serveMetrics } from './server-metrics.ts'
-import { openSecurity } from './server-security.ts'
+import { openSecurity, type ServerSecurity } from './server-security.ts'
 
 /** A listening gateway. */
 export interface GatewayServer extends HttpServer {
@@ -24,16 +23,25 @@ export interface GatewayServer extends HttpServer {
 
 /** Starts a gateway. Resolves once it is listening. */
 export async function startGateway(options: GatewayOptions): Promise<GatewayServer> {
+  const security = await openSecurity(options, createClock())
+  // Its watchers of files would keep the process alive after a failed start.
+  return serveGateway(options, security).catch((error: unknown) => {
+    security.close()
+    throw error
+  })
+}
+
+async function serveGateway(
+  options: GatewayOptions,
+  security: ServerSecurity,
+): Promise<GatewayServer> {
   const { http, store: url, brokers, auth, open, cache, environment, failed, log } = options
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
-  for (const about of tlsWarnings([url, cache ?? null, ...Object.values(options.mirrors ?? {})]))
-    log('warn', 'configuration warning', { about })
   const store = url === null ? null : await openObjectStore(url, environment)
   const mirrors: { name: string; store: ObjectStore }[] = []
   for (const [name, at] of Object.entries(options.mirrors ?? {})) {
     mirrors.push({ name, store: await openObjectStore(at, environment) })
   }
-  const security = await openSecurity(options, ports.clock)
   const isOpen = auth === null && security.toBrokers.authorization === null
   // Load the Redis client lazily, because most gateways do not use it.
   const openRedis = cache && (await import('../../adapters/cache/redis.ts')).openRedis
