@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
 import { readText } from '../text-files.ts'
 import { applyEdits, type Edits } from './addresses.ts'
@@ -13,6 +13,7 @@ import type { CaKind, CaStep, Replacement } from './ca-steps.ts'
 import { createCa, issue, readBrokers, readReplacement, type FolderOptions } from './folder.ts'
 import { brokerFolder } from './plan.ts'
 import { replaceFile } from './private-files.ts'
+import { keepReplaced } from './replaced.ts'
 
 /** The choices of one step. */
 export interface StepOptions extends FolderOptions {
@@ -112,6 +113,8 @@ export async function replaceCa(step: CaStep, options: StepOptions): Promise<str
   }
   for (const [name, text] of Object.entries(authorityFiles(record)))
     await replaceFile(join(dir, 'authority', name), text)
+  for (const folder of folders)
+    if (edits.has(join(folder, 'client.pem'))) await keepReplaced(dir, basename(folder))
   await applyEdits(edits)
   await replaceFile(
     join(dir, 'authority', REPLACEMENT_FILE),

@@ -41,6 +41,7 @@ import {
 import type { ClusterPlan, PlannedBroker } from './plan.ts'
 import { createTree, randomSecret, replaceFile } from './private-files.ts'
 import type { Tree } from './private-files.ts'
+import { keepReplaced } from './replaced.ts'
 
 /** The folder, and the lifetime of the certificates to issue. */
 export interface FolderOptions {
@@ -289,6 +290,7 @@ export async function renewClient({ dir, days }: FolderOptions, name: string): P
     )
   }
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
+  await keepReplaced(dir, name)
   await replaceFile(join(path, 'client.pem'), pem(issued))
   await replaceFile(join(path, 'java.properties'), javaProperties(trusted, issued))
   return { path, expires: expiryOf(issued) }

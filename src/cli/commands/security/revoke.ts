@@ -1,6 +1,5 @@
 // `user revoke | admit | revoked` and `secure revoke` end and restore access. They change the
 // cluster's metadata, so no broker needs a new file or a restart.
-import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
@@ -11,7 +10,7 @@ import { termsOf } from '../../../security/tls/subject.ts'
 import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'
-import { readText } from '../../text-files.ts'
+import { firstCertificate, replacedFiles } from '../../secure/replaced.ts'
 import { withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'
 
@@ -52,26 +51,37 @@ export const revocationCommands = (io: Io): Command[] => [
 ]
 
 /** Returns `Key:SHA256` for the first certificate of a PEM file. */
-export async function keyOfCertificate(path: string): Promise<string> {
-  const text = await readText(path, 'the certificate')
-  let certificate: X509Certificate
-  try {
-    certificate = new X509Certificate(/-----BEGIN CERTIFICATE[^]*/.exec(text)?.[0] ?? '')
-  } catch {
-    throw new UsageError(`${path} has no certificate in PEM`)
-  }
+async function keyOfCertificate(path: string): Promise<string> {
+  const certificate = await firstCertificate(path)
+  if (certificate === null) throw new UsageError(`${path} has no certificate in PEM`)
   if (certificate.ca) throw new UsageError(`${path} begins with a CA; name a client's certificate`)
   return termsOf(certificate.raw, createCrypto()).certificateKey
+}
+
+type CertificateFlags = ClientFlags & { readonly dir: string; readonly replaced?: boolean }
+
+async function keysOf(name: string, { dir, replaced }: CertificateFlags): Promise<string[]> {
+  const issued = join(dir, 'clients', name, 'client.pem')
+  if (!existsSync(issued)) {
+    if (replaced) throw new UsageError(`--replaced needs a client, and there is no ${issued}`)
+    return [name.startsWith(KEY_PREFIX) ? name : await keyOfCertificate(name)]
+  }
+  const current = await keyOfCertificate(issued)
+  const kept = await Promise.all((await replacedFiles(dir, name)).map(keyOfCertificate))
+  // An interrupted renewal leaves a copy of the current certificate.
+  const earlier = kept.filter((key) => key !== current)
+  if (!replaced) return [current, ...earlier]
+  if (earlier.length > 0) return earlier
+  throw new UsageError(`${dir} has no replaced certificate of ${name}; name its file or its key`)
 }
 
 /** The subcommand of `secure`. */
 export const revokeCertificateCommand = (io: Io): Command =>
   withBootstrap(new Command('revoke'))
-    .description("end one client certificate now, and leave its user's other credentials")
+    .description("end a client's certificates now, and leave its user's other credentials")
     .argument('<certificate>', 'a client of the folder, a PEM file, or Key:SHA256 of the audit log')
     .option('--dir <folder>', 'the folder of secure init', 'secure')
-    .action(async (name: string, flags: ClientFlags & { readonly dir: string }) => {
-      if (name.startsWith(KEY_PREFIX)) return revoke(io, flags, name)
-      const issued = join(flags.dir, 'clients', name, 'client.pem')
-      return revoke(io, flags, await keyOfCertificate(existsSync(issued) ? issued : name))
+    .option('--replaced', "only the client's certificates that a renewal has replaced")
+    .action(async (name: string, flags: CertificateFlags) => {
+      for (const key of await keysOf(name, flags)) await revoke(io, flags, key)
     })
