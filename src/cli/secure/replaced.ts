@@ -1,5 +1,5 @@
-// Remembers the client certificates that a renewal or a new CA has replaced. Their copies stay valid
-// until they expire, so a revocation of the client must find them.
+// Remembers the client certificates that a renewal or a new CA has replaced. Their copies stay
+// valid until they expire, so a revocation of the client must find them.
 import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'

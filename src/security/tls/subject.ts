@@ -3,6 +3,7 @@
 // OpenSSL differs in keywords and escapes. The TLS library has already verified the certificate.
 // This file also reads the two neighbours of the subject: the expiry and the key.
 import { hex } from '../../base/bytes.ts'
+import { daysOf } from '../../base/calendar.ts'
 import { FormatError } from '../../base/errors.ts'
 import { findInvalidUtf8 } from '../../base/text.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -106,8 +107,10 @@ export function termsOf(certificate: Uint8Array, crypto: Pick<Crypto, 'sha256'>)
   const time = new TextDecoder().decode(end?.content)
   // RFC 5280, 4.1.2.5.
   const century = end?.tag !== UTC_TIME_TAG ? '' : time < '50' ? '20' : '19'
-  const text = (century + time).replace(/^(....)(..)(..)(..)(..)(..)Z$/, '$1-$2-$3T$4:$5:$6.999Z')
-  const expiresAtMs = Date.parse(text)
+  const parts = /^(....)(..)(..)(..)(..)(..)Z$/.exec(century + time)?.map(Number) ?? []
+  const [, year = NaN, month = 0, day = 0, hour = 0, minute = 0, second = 0] = parts
+  const minutes = (daysOf(year, month, day) * 24 + hour) * 60 + minute
+  const expiresAtMs = (minutes * 60 + second) * 1000 + 999
   if (key === undefined || Number.isNaN(expiresAtMs)) throw malformed()
   return { certificateKey: KEY_PREFIX + hex(crypto.sha256(key.encoding)), expiresAtMs }
 }

@@ -60,52 +60,53 @@ export const authFor = (users: readonly string[]) => ({
   ],
 })
 
-export class Site extends Stage {
+export class Site {
+  readonly stage = new Stage()
   gateway = ''
   admin: Credentials = {}
   readonly #servers: { close(): Promise<unknown> }[] = []
 
   async open(users: readonly string[]): Promise<void> {
-    this.port = await freeBasePort()
-    const hosts = BROKERS.map((at) => `127.0.0.1:${this.port + at}`)
-    await this.ok(`secure init --dir ~/secure --broker ${hosts.join()}`)
-    this.admin = basic('admin', this.read('secure/admin/password').trim())
-    this.write('jwks', JSON.stringify({ keys: [issuer.jwk] }))
-    this.write('auth.yaml', JSON.stringify(authFor(users)))
+    this.stage.port = await freeBasePort()
+    const hosts = BROKERS.map((at) => `127.0.0.1:${this.stage.port + at}`)
+    await this.stage.ok(`secure init --dir ~/secure --broker ${hosts.join()}`)
+    this.admin = basic('admin', this.stage.read('secure/admin/password').trim())
+    this.stage.write('jwks', JSON.stringify({ keys: [issuer.jwk] }))
+    this.stage.write('auth.yaml', JSON.stringify(authFor(users)))
     const listed = users.map((user) => `user_${user}="listed"`).join(' ')
     const settings = {
       'sasl.enabled.mechanisms': MECHANISMS.join(),
       'listener.name.sasl_ssl.plain.sasl.jaas.config': `PlainLoginModule required ${listed};`,
-      'sasl.oauthbearer.jwks.endpoint.url': `file://${this.path('jwks')}`,
+      'sasl.oauthbearer.jwks.endpoint.url': `file://${this.stage.path('jwks')}`,
       'sasl.oauthbearer.expected.issuer': CLAIMS.iss,
       'sasl.oauthbearer.expected.audience': CLAIMS.aud,
       'sasl.oauthbearer.groups.claim.name': 'groups',
       'connection.failed.authentication.delay.ms': '0',
       'http.trusted.gateways': 'User:gateway',
-      'http.auth.file': this.path('auth.yaml'),
+      'http.auth.file': this.stage.path('auth.yaml'),
       'offsets.topic.num.partitions': '1',
       'journal.file.bytes': '4194304',
     }
     const starting = BROKERS.map(async (at) => {
-      const configFile = this.path(`secure/broker-${at + 1}/stratalog.yaml`)
-      const dataDir = this.path(`data-${at}`)
+      const configFile = this.stage.path(`secure/broker-${at + 1}/stratalog.yaml`)
+      const dataDir = this.stage.path(`data-${at}`)
       this.#servers.push(await startBroker({ configFile, dataDir, logLevel: 'silent', settings }))
     })
     await Promise.all(starting)
-    await this.ok('user create gateway --save-password ~/gateway')
-    this.gateway = `127.0.0.1:${this.port + 303}`
-    const brokers = BROKERS.map((at) => `https://127.0.0.1:${this.port + 300 + at}`).join()
+    await this.stage.ok('user create gateway --save-password ~/gateway')
+    this.gateway = `127.0.0.1:${this.stage.port + 303}`
+    const brokers = BROKERS.map((at) => `https://127.0.0.1:${this.stage.port + 300 + at}`).join()
     const line =
       `gateway --http ${this.gateway} --brokers ${brokers} --auth auth.yaml ` +
       '--user gateway --password-file gateway --tls-ca secure/ca.crt'
-    const child = spawn(PROGRAM, line.split(' '), { cwd: this.folder, stdio: 'ignore' })
+    const child = spawn(PROGRAM, line.split(' '), { cwd: this.stage.folder, stdio: 'ignore' })
     const exited = once(child, 'exit')
     this.#servers.unshift({ close: () => (child.kill('SIGKILL'), exited) })
     await vi.waitFor(() => statusOf(this.door('gateway')({}, 'GET /readyz')), 60_000)
   }
 
   get ca(): string {
-    return this.read('secure/ca.crt')
+    return this.stage.read('secure/ca.crt')
   }
 
   /** Returns the HTTP port of a broker, or of the gateway. */
@@ -113,7 +114,7 @@ export class Site extends Stage {
     if (at === 'gateway') return doorAt(`http://${this.gateway}`)
     const target = {
       host: '127.0.0.1',
-      port: this.port + 300 + at,
+      port: this.stage.port + 300 + at,
       ca: this.ca,
       cert: pem,
       key: pem,
@@ -139,16 +140,16 @@ export class Site extends Stage {
 
   /** Creates a user from a file, and returns all the credentials that the user can have. */
   async enrol(user: string): Promise<Record<string, Credential>> {
-    this.write('password', passwordOf(user))
-    this.write(
+    this.stage.write('password', passwordOf(user))
+    this.stage.write(
       `${user}.yaml`,
       `${HEAD} User\nmetadata: { name: ${user} }\nspec: { password: { file: password } }`,
     )
-    await this.ok(`apply ~/${user}.yaml`)
-    await this.ok(`secure client ${user} --dir ~/secure`)
-    await this.ok(`role assign staff --principal ${user}`)
-    const pem = this.read(`secure/clients/${user}/client.pem`)
-    const token = JSON.parse(await this.ok(`token create --owner ${user} --json`)) as Record<
+    await this.stage.ok(`apply ~/${user}.yaml`)
+    await this.stage.ok(`secure client ${user} --dir ~/secure`)
+    await this.stage.ok(`role assign staff --principal ${user}`)
+    const pem = this.stage.read(`secure/clients/${user}/client.pem`)
+    const token = JSON.parse(await this.stage.ok(`token create --owner ${user} --json`)) as Record<
       'id' | 'hmac',
       string
     >
@@ -199,9 +200,9 @@ export class Site extends Stage {
     return { tls: { ca: this.ca }, login: () => Promise.resolve(login) }
   }
 
-  override async close(): Promise<void> {
+  async close(): Promise<void> {
     await this.#servers.shift()?.close()
     await Promise.all(this.#servers.map((server) => server.close()))
-    await super.close()
+    await this.stage.close()
   }
 }

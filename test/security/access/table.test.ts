@@ -37,15 +37,15 @@ const asAdmin = (line: string, body?: unknown): Promise<number> =>
 
 beforeAll(async () => {
   await site.open(USERS)
-  await site.ok('acl grant Role:staff --operation all --topic * --group *')
-  await site.ok('topic create t --partitions 1')
+  await site.stage.ok('acl grant Role:staff --operation all --topic * --group *')
+  await site.stage.ok('topic create t --partitions 1')
   await asAdmin('PUT /v1/tables/kv', { partitions: 1 })
   await asAdmin('PUT /v1/stream/s', [])
 })
 afterAll(() => site.close())
 
 async function connect({ kafka = {}, pem }: Credential, at: number): Promise<BrokerConnection> {
-  const address = { host: '127.0.0.1', port: site.port + at + (pem ? 200 : 0) }
+  const address = { host: '127.0.0.1', port: site.stage.port + at + (pem ? 200 : 0) }
   const stop = new AbortController()
   onTestFinished(() => stop.abort())
   return BrokerConnection.open(address, kafka, stop.signal)
@@ -101,7 +101,7 @@ async function measure(
   some: [string, Credential][],
   revoke: () => unknown,
 ): Promise<void> {
-  await site.ok(`topic create ${user} --partitions 1`)
+  await site.stage.ok(`topic create ${user} --partitions 1`)
   await asAdmin(`POST /v1/topics/${user}/queues/q/receive`)
   const cells: [name: string, path: string, ended: Opened[string]][] = []
   for (const [name, one] of some)
@@ -170,14 +170,14 @@ test('The table has every mechanism, and every route that waits or streams', asy
 })
 
 test.each([
-  ['user delete', 'deleted', () => site.ok('user delete deleted')],
-  ['user revoke', 'revoked', () => site.ok('user revoke revoked')],
+  ['user delete', 'deleted', () => site.stage.ok('user delete deleted')],
+  ['user revoke', 'revoked', () => site.stage.ok('user revoke revoked')],
   ['A deletion over HTTP', 'http', () => asAdmin('DELETE /v1/admin/users/http')],
   [
     "A deletion with Kafka's API",
     'kafka',
     async () => {
-      const password = site.read('secure/admin/password').trim()
+      const password = site.stage.read('secure/admin/password').trim()
       const admin = await connect(
         { kafka: site.sasl({ mechanism: 'PLAIN', user: 'admin', password }) },
         1,
@@ -190,8 +190,8 @@ test.each([
     'apply --prune',
     'pruned',
     () => {
-      site.write('pruned.yaml', `${HEAD} Topic\nmetadata: { name: left }`)
-      return site.ok('apply ~/pruned.yaml --prune --yes')
+      site.stage.write('pruned.yaml', `${HEAD} Topic\nmetadata: { name: left }`)
+      return site.stage.ok('apply ~/pruned.yaml --prune --yes')
     },
   ],
 ])('%s ends every credential on every path', async (_, user, revoke) => {
@@ -206,9 +206,9 @@ test.each([
     for (const at of [0, 'gateway'] as const)
       expect(await statusOf(site.door(at)(all['key']?.http ?? {}, line)), line).toBe(401)
   }
-  await site.ok('user create deleted --new-password-file ~/password')
+  await site.stage.ok('user create deleted --new-password-file ~/password')
   expect(await accepted(all)).toEqual(MECHANISMS.slice(0, 3))
-  await site.ok('user admit deleted')
+  await site.stage.ok('user admit deleted')
   expect(await accepted(all)).toEqual(expect.arrayContaining(['certificate', 'key', 'jwt']))
 })
 
@@ -217,13 +217,14 @@ test.each([
     'secure revoke',
     'leaked',
     /^certificate/,
-    () => site.ok('secure revoke leaked --dir ~/secure --profile ~/secure/admin/profile.yaml'),
+    () =>
+      site.stage.ok('secure revoke leaked --dir ~/secure --profile ~/secure/admin/profile.yaml'),
   ],
   [
     'An edit of the auth file',
     'keyed',
     /^(key|jwt)/,
-    () => site.write('auth.yaml', JSON.stringify({ ...authFor([]), issuers: [] })),
+    () => site.stage.write('auth.yaml', JSON.stringify({ ...authFor([]), issuers: [] })),
   ],
 ])('%s ends only its own credentials', async (_, user, ended, revoke) => {
   const all = await enrol(user)
@@ -233,30 +234,32 @@ test.each([
     revoke,
   )
   expect(await accepted(all)).toEqual(Object.keys(all).filter((name) => !ended.test(name)))
-  site.write('auth.yaml', JSON.stringify(authFor(USERS)))
+  site.stage.write('auth.yaml', JSON.stringify(authFor(USERS)))
   for (const at of PLACES)
     await expect.poll(() => statusOf(site.door(at)(all['key']?.http ?? {}, READ)), POLL).toBe(200)
 })
 
 test('A file that moves a user to a certificate revokes nothing, and warns of a revocation', async () => {
   const all = await enrol('moved')
-  site.write(
+  site.stage.write(
     'moved.yaml',
     `${HEAD} User\nmetadata: { name: moved }\nspec: { authentication: certificate }`,
   )
-  await site.ok('apply ~/moved.yaml')
+  await site.stage.ok('apply ~/moved.yaml')
   const left = await accepted(all)
   expect([left.includes('certificate'), left.includes('SCRAM-SHA-256')]).toEqual([true, false])
-  await site.ok('user revoke moved')
-  expect((await site.run('apply ~/moved.yaml')).err).toContain('stratalog user admit User:moved')
+  await site.stage.ok('user revoke moved')
+  expect((await site.stage.run('apply ~/moved.yaml')).err).toContain(
+    'stratalog user admit User:moved',
+  )
 })
 
 test('An administrator cannot revoke herself, or a name that is no user', async () => {
-  expect(await site.fails('user revoke admin')).toContain('cannot revoke yourself')
+  expect(await site.stage.fails('user revoke admin')).toContain('cannot revoke yourself')
   for (const name of ['*', 'ANONYMOUS', 'Role:staff', 'Key:12'])
-    expect(await site.fails(`user revoke ${name}`)).toContain('Name one user')
-  expect(await site.fails('user admit unknown')).toContain('is not in')
-  expect(await site.fails('secure revoke ~/secure/ca.crt')).toContain('begins with a CA')
+    expect(await site.stage.fails(`user revoke ${name}`)).toContain('Name one user')
+  expect(await site.stage.fails('user admit unknown')).toContain('is not in')
+  expect(await site.stage.fails('secure revoke ~/secure/ca.crt')).toContain('begins with a CA')
 })
 
 const MANY = Array.from({ length: 499 }, () => crypto.randomUUID())

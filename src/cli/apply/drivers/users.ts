@@ -121,7 +121,8 @@ export async function revokedUsers(
   return [...passwordless].flatMap(([name, { origin }]) => {
     const subject = [name, `CN=${name}`].map(userPrincipal).find((one) => revoked.has(one))
     if (subject === undefined) return []
-    const message = `${subject} is revoked until you run: ${commandLine('stratalog', 'user', 'admit', subject)}`
+    const remedy = commandLine('stratalog', 'user', 'admit', subject)
+    const message = `${subject} is revoked until you run: ${remedy}`
     return { origin, path: [], message }
   })
 }

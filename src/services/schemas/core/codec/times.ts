@@ -1,5 +1,6 @@
 // Converts dates, times and timestamps to and from the text of RFC 3339, to the nanosecond.
 // JavaScript's dates stop at milliseconds. The calendar is the proleptic Gregorian one.
+import { daysOf } from '../../../../base/calendar.ts'
 import type { Shape } from '../shape.ts'
 
 /** The shapes that count days or fractions of a second. */
@@ -14,13 +15,6 @@ const TIMESTAMP =
   /^([\d+-]{10,16})[Tt ]([\d:.]{8,18})(?:([Zz])|([+-])([01]\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?)?$/
 
 const pad = (value: number | bigint, length = 2): string => String(value).padStart(length, '0')
-
-/** Days since 1970. Years start in March here, which puts the leap day last. */
-function daysOf(year: number, month: number, day: number): number {
-  const y = month <= 2 ? year - 1 : year
-  const leapDays = Math.floor(y / 4) - Math.floor(y / 100) + Math.floor(y / 400)
-  return 365 * y + leapDays + Math.floor((153 * ((month + 9) % 12) + 2) / 5) + day - 719_469
-}
 
 function dateText(days: number): string | null {
   if (days < daysOf(0, 1, 1) || days > daysOf(9999, 12, 31)) return null
