@@ -94,6 +94,7 @@ function connected(answer: () => Uint8Array | Promise<Uint8Array> = () => ANSWER
     saslEnded: () => undefined,
     rejected: () => undefined,
     failed: () => void seen.failed++,
+    evadedQuota: () => void seen.failed++,
   }
   const socket = new HeldSocket()
   const connection = new KafkaConnection(host, socket, 1, {

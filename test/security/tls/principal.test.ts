@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { FormatError, UsageError } from '../../../src/base/errors.ts'
 import { principalMapper } from '../../../src/security/tls/principal-rules.ts'
-import { subjectOf } from '../../../src/security/tls/subject.ts'
+import { subjectOf, termsOf } from '../../../src/security/tls/subject.ts'
 
 const golden = readFileSync(new URL('../../golden/tls/subjects.json', import.meta.url), 'utf8')
 const sequence = (hex: string): string => `3081${Buffer.of(hex.length / 2).toString('hex')}${hex}`
@@ -20,6 +20,16 @@ test.each(JSON.parse(golden) as [string, string][])(
 
 test('subjectOf() keeps subjects with invalid UTF-8 apart', () => {
   expect(subjectOf(certificateOf('300c310a300806035504031401e9'))).toBe('CN=#1401e9')
+})
+
+test.each([
+  ['170d', '280229235958Z', '2028-02-29T23:59:58.999Z'],
+  ['170d', '500101000000Z', '1950-01-01T00:00:00.999Z'],
+  ['180f', '21000301010203Z', '2100-03-01T01:02:03.999Z'],
+])('termsOf() reads the expiry %s %s', (head, text, time) => {
+  const validity = sequence((head + Buffer.from(text).toString('hex')).repeat(2))
+  const der = Buffer.from(sequence(sequence(`02010130003000${validity}30003000`)), 'hex')
+  expect(termsOf(der, { sha256: () => new Uint8Array(32) }).expiresAtMs).toBe(Date.parse(time))
 })
 
 test('subjectOf() refuses every truncation', () => {
