@@ -1,7 +1,6 @@
 // Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
 // is unreachable the conversion fails and is repeated, so an outage causes no dead letters. The
 // fetched schemas hold for one revision of the registry.
-import { OperatingError } from '../../../base/errors.ts'
 import { historyOf } from '../../../cluster/links/state.ts'
 import { originsOf } from '../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../cluster/topic-name.ts'
@@ -9,13 +8,12 @@ import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { SchemaKey } from '../../schemas/core/codec/framing.ts'
 import { qualified, topicPrefix } from '../../schemas/ports/contexts.ts'
 import type { SchemaSource } from '../../schemas/ports/schemas.ts'
-import { FIRST_COLUMNS, holdsText, type Columns } from '../core/format/columns.ts'
+import { FIRST_COLUMNS, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import { audited, idsToAudit } from '../core/rows/audit.ts'
 import type { Converted } from '../core/rows/convert.ts'
 import { historyFor, purgedIds, usedIds, withWithdrawn } from '../core/rows/history.ts'
 import { Subjects, VERSIONS, lastVersions, lengthOf, type Version } from '../core/rows/versions.ts'
-import { Arrivals } from './arrival.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 
@@ -26,7 +24,6 @@ const CACHE_LENGTH_MAX = 8_000_000
 export class Converter {
   readonly #deps: IcebergDeps
   readonly #topic: string
-  readonly #arrivals: Arrivals
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   #length = 0
   #subjects: Subjects
@@ -41,28 +38,10 @@ export class Converter {
     this.#deps = deps
     this.#topic = topicName
     this.#subjects = new Subjects(topicName, [])
-    this.#arrivals = new Arrivals(deps, topicName)
   }
 
   /** Converts all reads, or those before the result's `stop`. */
   async convert(
-    reads: readonly Read[],
-    columns: Columns,
-    listsRefusals: boolean,
-  ): Promise<Converted> {
-    const converted = await this.#convert(reads, columns, listsRefusals)
-    // Plain JSON names no version for which to wait.
-    const beginsText = holdsText(converted.columns) && !holdsText(columns)
-    const mayBeEarly = beginsText || (this.#hasPlainJson && converted.deadLetters.length > 0)
-    if (!mayBeEarly || this.#registry !== 'own' || !this.#arrivals.link) return converted
-    const { keys, isLikely } = await this.#arrivals.pending([VERSIONS])
-    if (keys.size > 0 && isLikely)
-      throw new OperatingError('retry', 'The link may yet copy a schema')
-    this.#arrivals.settle(VERSIONS)
-    return this.#convert(reads, columns, listsRefusals)
-  }
-
-  async #convert(
     reads: readonly Read[],
     columns: Columns,
     listsRefusals: boolean,
@@ -78,19 +57,14 @@ export class Converter {
     const run = () => {
       const versions = this.#hasPlainJson ? this.#subjects.own : undefined
       const history = historyFor(this.#subjects, columns, this.#schemas.values())
-      // Until the copy of the registry exists, the source's ids would count as foreign.
-      const isEarly = this.#registry === 'none' && this.#arrivals.link !== undefined
-      const origins = isEarly ? null : originsOf(member.image(), this.#topic)
+      const origins = originsOf(member.image(), this.#topic)
       return ports.icebergJobs.run({ ...job, ...history, listsRefusals, versions, origins }, views)
     }
     try {
       const first = await run()
       if (first.wanted.length === 0) return first
-      const awaited = await this.#fetch(first.wanted)
-      const second = await run()
-      if (awaited === undefined || second.files.length + second.deadLetters.length > 0)
-        return second
-      throw new OperatingError('retry', `The link has yet to copy the schema ${awaited}`)
+      await this.#fetch(first.wanted)
+      return await run()
     } finally {
       // An unknown id may be imported later.
       for (const [key, source] of this.#schemas) if (source === null) this.#schemas.delete(key)
@@ -163,11 +137,9 @@ export class Converter {
     return this.#registry === 'own' ? lastVersions(find) : []
   }
 
-  /** Returns a key that a link may still bring. */
-  async #fetch(wanted: readonly SchemaKey[]): Promise<SchemaKey | undefined> {
+  async #fetch(wanted: readonly SchemaKey[]): Promise<void> {
     const { schemas } = this.#deps
     const keys = wanted.filter((key) => key !== VERSIONS)
-    const { keys: pending, isLikely } = await this.#arrivals.pending(keys)
     const known = [...this.#schemas.keys()]
     await this.#refresh()
     if (this.#length > CACHE_LENGTH_MAX) this.#forget()
@@ -179,13 +151,9 @@ export class Converter {
       const find = () =>
         typeof key === 'number' ? schemas.byId(key, scope) : schemas.byGuid(key, scope)
       const source = this.#registry === 'foreign' ? null : await find()
-      if ((source === null || (source.isUnclaimed && isLikely)) && pending.has(key)) return
-      pending.delete(key)
-      this.#arrivals.settle(key)
       this.#schemas.set(key, source)
       this.#length += source === null ? 0 : lengthOf(source)
     })
     await this.#addSubjects()
-    return pending.values().next().value
   }
 }
