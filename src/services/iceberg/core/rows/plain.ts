@@ -4,6 +4,9 @@
 // The version that changes the text least wins, and of equal ones the newest. If another version
 // rounds no more and gives a field another value, that field is in doubt. A version that declares
 // more of the members comes before all that, so a dropped property keeps its column.
+//
+// An Avro default is the smallest change, so a later field gives earlier records no value. It does
+// not count in a subject with aliases, where an older version may mean another field by a name.
 import { must } from '../../../../base/assert.ts'
 import { budgeted } from '../../../schemas/core/codec/budget.ts'
 import {
@@ -18,12 +21,15 @@ import { CHANGED, withLoss } from '../../../schemas/core/codec/json-in.ts'
 import { valueToJson } from '../../../schemas/core/codec/json-out.ts'
 import type { Field, Shape, Value } from '../../../schemas/core/shape.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
+import { hasAliases } from './versions.ts'
 
 /** A text as one version reads it. */
 interface Fit extends Typed {
   readonly source: SchemaSource
   readonly loss: number
   readonly undeclared: number
+  /** The values that the text lacks. */
+  readonly defaults: number
 }
 
 /** Texts by the path of their field. */
@@ -95,8 +101,35 @@ function undeclaredIn(shape: Shape, value: Value): number {
   return count
 }
 
+/** Counts the fields of a value that are not null, although `json` lacks them. */
+function defaultsIn(shape: Shape, value: Value, json: unknown): number {
+  if (value === null || typeof json !== 'object' || json === null) return 0
+  const [parts, given] = [value as Value[], json as Record<string, unknown>]
+  if (shape.kind === 'optional' || shape.kind === 'union') {
+    const own = 'of' in shape ? shape.of : (shape.branches[Number(parts[0])] as Field).shape
+    const inner = 'of' in shape ? value : (parts[1] ?? null)
+    // Avro's JSON may wrap a branch in its name.
+    const [name = '', ...others] = Object.keys(given)
+    const isBare =
+      own.kind === 'record'
+        ? own.fields.some((field) => field.name === name)
+        : !/^(array|map)$/.test(name)
+    return defaultsIn(own, inner, isBare || name === '' || others.length > 0 ? json : given[name])
+  }
+  let count = 0
+  if ('of' in shape)
+    for (const [key, item] of parts.entries()) count += defaultsIn(shape.of, item, given[key])
+  for (const [at, { name, shape: of }] of shape.kind === 'record' ? shape.fields.entries() : []) {
+    const own = parts[at] ?? null
+    count += Object.hasOwn(given, name) ? defaultsIn(of, own, given[name]) : Number(own !== null)
+  }
+  return count
+}
+
 const differing = (a: Paths, b: Paths): string[] =>
   [...a].flatMap(([path, text]) => ((b.get(path) ?? text) === text ? [] : path))
+
+const exceeds = (a: Paths, b: Paths): boolean => [...a.keys()].some((path) => !b.has(path))
 
 /** Reads the plain JSON of one conversion. */
 export class PlainJson {
@@ -104,6 +137,7 @@ export class PlainJson {
   retries = 0
   readonly #versions: readonly SchemaSource[]
   readonly #codecOf: (source: SchemaSource) => Codec
+  readonly #countsDefaults: boolean
   readonly #rivals = [0, 1].map(() => new Map<SchemaSource, SchemaSource[]>())
   readonly #types = new Map<SchemaSource, Paths>()
 
@@ -111,6 +145,8 @@ export class PlainJson {
   constructor(versions: readonly SchemaSource[], codecOf: (source: SchemaSource) => Codec) {
     this.#versions = versions
     this.#codecOf = codecOf
+    this.#countsDefaults =
+      versions.length > 1 && versions.every((one) => one.type === 'AVRO' && !hasAliases(one))
   }
 
   /** Returns the best fit and the fields in doubt. Throws the latest version's PayloadError. */
@@ -126,13 +162,13 @@ export class PlainJson {
   }
 
   #choose(first: Fit, text: string): readonly [Fit, string[]] {
-    const rivals = this.#rivalsOf(first.source, first.undeclared > 0)
+    const rivals = this.#rivalsOf(first.source, first.undeclared + first.defaults > 0)
     if (rivals.length === 0) return [first, []]
     this.retries += rivals.length
     const others = rivals.map((source) => this.#fit(source, text))
     const fits = [first, ...others.flatMap((fit) => (fit instanceof PayloadError ? [] : fit))]
     const best = fits.reduce((a, b) =>
-      (b.undeclared - a.undeclared || b.loss - a.loss) < 0 ? b : a,
+      (b.undeclared - a.undeclared || b.loss - a.loss || b.defaults - a.defaults) < 0 ? b : a,
     )
     const valuesOf = ({ shape, value }: Fit): Paths => addValues(new Map(), shape, value, '')
     const roundings = ({ loss }: Fit): number => Math.floor(loss / CHANGED)
@@ -148,18 +184,21 @@ export class PlainJson {
         source.type === 'JSON' ? utf8Bytes(text) : codec.fromJson(text),
       )
       const { shape, value } = codec.read(payload)
-      const isJson = source.type === 'JSON'
-      if (!isJson) checkMembers(text, JSON.parse(text))
-      return { shape, value, source, loss, undeclared: isJson ? undeclaredIn(shape, value) : 0 }
+      const fit = { shape, value, source, loss, undeclared: 0, defaults: 0 }
+      if (source.type === 'JSON') return { ...fit, undeclared: undeclaredIn(shape, value) }
+      const json: unknown = JSON.parse(text)
+      checkMembers(text, json)
+      if (this.#countsDefaults) fit.defaults = defaultsIn(shape, value, json)
+      return fit
     })
   }
 
-  /** Returns the later entries of the versions that give a field another value, or add a field. */
+  /** Returns the later entries of the versions that give another value, or may fit better. */
   #rivalsOf(source: SchemaSource, wantsFields: boolean): SchemaSource[] {
     const [own, known] = [this.#typesOf(source), this.#rivals[Number(wantsFields)]]
     const isRival = (other: Paths): boolean =>
       differing(own, other).length > 0 ||
-      (wantsFields && [...other.keys()].some((at) => !own.has(at)))
+      (wantsFields && (source.type === 'JSON' ? exceeds(other, own) : exceeds(own, other)))
     const rivals =
       known?.get(source) ??
       this.#versions
