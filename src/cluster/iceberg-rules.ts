@@ -13,7 +13,7 @@ import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './dec
  */
 export const icebergMark = (topicId: string): string => `iceberg.store.${topicId}`
 
-/** The name of the property that lists both stores while a topic's tables move. */
+/** The name of the property that lists the stores in which a move may have left objects. */
 export const icebergMove = (topicId: string): string => `iceberg.move.${topicId}`
 
 /** The name of the property with a rollback that a restore has left to the tables' next writer. */

@@ -52,6 +52,7 @@ interface Case {
   write(topic: string, subject: string): Promise<void>
   /** A part of the advice, if the table may be wrong. */
   readonly advice?: string
+  readonly changesValues?: true
   /** The columns of a query, and its rows in the end. */
   readonly select: string
   readonly rows: string
@@ -65,6 +66,7 @@ const CASES: Record<string, Case> = {
       await send(topic, await register(subject, record([long('qty')])), 6)
     },
     advice: 'wrong context',
+    changesValues: true,
     // The operator names the default context, which then holds for both records.
     select: 'qty',
     rows: '1 3',
@@ -108,6 +110,7 @@ const CASES: Record<string, Case> = {
       await send(topic, await register(subject, record([{ name: 'price', type }])), 2, 65)
     },
     advice: 'malformed scale',
+    changesValues: true,
     select: 'price',
     rows: 'A',
   },
@@ -124,7 +127,11 @@ for (const [topic, one] of Object.entries(CASES)) {
     assert.match(await advice(), one.advice ? new RegExp(`${one.advice}.*rebuild it`) : /^$/)
     if (topic === 'context')
       await cli('topic', 'alter', topic, '--config', 'confluent.schema.validation.context.name=.')
-    if (one.advice) await cli('topic', 'rebuild-iceberg', topic)
+    const rebuild = (...flags: string[]) => cli('topic', 'rebuild-iceberg', topic, ...flags)
+    if (one.changesValues) {
+      await assert.rejects(rebuild(), /would change values/)
+      await rebuild('--accept-loss')
+    } else if (one.advice) await rebuild()
     assert.equal(await advice(), '')
     const rows = (await rowsOf(topic, one.select)).trim().split(/\r?\n/).slice(1)
     assert.equal(

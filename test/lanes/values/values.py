@@ -60,9 +60,11 @@ def call(method, path, body=None):
 
 
 def run(*words, code=0):
-    """Returns the output, or the messages of a command that must fail."""
+    """Returns the output, or the messages of a command that must fail. With code=None it may fail."""
     print(json.dumps([*words, '--bootstrap', options.kafka]), file=commands.stdin, flush=True)
     got, out, err = json.loads(commands.stdout.readline())
+    if code is None:
+        return got and err
     expect(got == code, words[0], f'to exit with {code}', err)
     return err if code else base64.b64decode(out)
 
@@ -171,7 +173,10 @@ def undergo(name, count, fate):
     is_late = lambda: re.search(rb'was renamed|its old name', run('topic', 'describe', name))
     time.sleep(0.2)
     if 'rebuild' in fate or is_late():
-        run('topic', 'rebuild-iceberg', name)
+        stop = run('topic', 'rebuild-iceberg', name, code=None)
+        if stop:
+            expect('would round' in stop, 'a rebuild', 'to end', stop)
+            run('topic', 'rebuild-iceberg', name, '--accept-loss')
     if 'compact' in fate:
         run('topic', 'alter', name, '--config', 'min.compaction.lag.ms=0', '--config', 'max.compaction.lag.ms=1000')
         until('Compaction', lambda: len(export(name)) < count)
@@ -181,7 +186,7 @@ def undergo(name, count, fate):
     for stores, left in [('second,main', 'bucket'), ('main,second', 'second')] if 'move' in fate else []:
         folder = f'{options.work}/{left}/{prefix}'
         run('topic', 'alter', name, '--config', f'tier.stores={stores}')
-        until('A move', lambda: not any(files for *_, files in os.walk(folder)))
+        until('A move', lambda: not os.path.exists(f'{folder}/head'))
 
 
 def export(name):

@@ -131,6 +131,12 @@ export class Lake {
     return () => this.cluster.until(hasEnded, 120_000)
   }
 
+  /** Lets the requested rebuild lose or change rows. */
+  async acceptLoss(): Promise<void> {
+    const topic = this.cluster.machine(1).broker.member.image().topicByName(this.topic.name)
+    await this.alter({ 'iceberg.rebuild.lossy.id': topic?.configs.get('iceberg.rebuild.id') ?? '' })
+  }
+
   async deleteRecords(partitionIndex: number, offset: number): Promise<void> {
     const { client } = this.cluster
     const topics = [{ name: this.topic.name, partitions: [{ partitionIndex, offset }] }]

@@ -134,7 +134,7 @@ test('Scattered timestamps share files, which are merged and follow the log star
       await lake.caughtUp()
     }
     await lake.deleteRecords(0, 100)
-    await cluster.sleep(45_000)
+    await cluster.sleep(60_000)
     expect(await lake.expectLog()).toHaveLength(500)
     const files = (await lake.table())?.files ?? []
     expect(files).toHaveLength(41)

@@ -12,6 +12,7 @@ import {
 import { Api } from '../../broker/requests.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
+import { proto } from './columns.ts'
 import { EAGER, Lake, peeking } from './lake.ts'
 import { avro, serializer } from './support.ts'
 
@@ -26,7 +27,7 @@ async function statusOf({ client }: SimCluster): Promise<string | null> {
 }
 
 test.each(['.parquet', '.avro', '.metadata.json', '/head'])(
-  'Only a requested rebuild replaces a table with a damaged %s',
+  'Only a rebuild that may lose rows replaces a table with a damaged %s',
   (end) =>
     SimCluster.run({ brokers: 1 }, async (cluster) => {
       const lake = await Lake.create(cluster)
@@ -44,9 +45,11 @@ test.each(['.parquet', '.avro', '.metadata.json', '/head'])(
       await cluster.client.produce(lake.topic, ['b'])
       await cluster.sleep(30_000)
       await expect(lake.rows()).rejects.toThrow()
-      await (
-        await lake.rebuild()
-      )()
+      const ended = await lake.rebuild()
+      await cluster.sleep(10_000)
+      expect(await statusOf(cluster)).toMatch(/^rebuilding: stopped.*cannot compare/)
+      await lake.acceptLoss()
+      await ended()
       await cluster.client.produce(lake.topic, ['c'])
       await cluster.sleep(30_000)
       expect(await lake.values()).toEqual(['a', 'b', 'c'])
@@ -126,8 +129,7 @@ test('A rebuild stops before it turns a row into a dead letter, until the loss i
     const status = (await statusOf(cluster)) ?? ''
     expect(status).toMatch(/^rebuilding: stopped.*offset 1 of partition 0.*names the schema 1/)
     expect((await lake.rows()).map(({ a }) => Number(a)).sort()).toEqual([1, 2])
-    const id = cluster.machine(1).broker.member.image().topicByName('clicks')?.configs
-    await lake.alter({ 'iceberg.rebuild.lossy.id': id?.get('iceberg.rebuild.id') ?? '' })
+    await lake.acceptLoss()
     await ended()
     expect((await lake.rows()).map(({ a }) => a)).toEqual([2n, 2n])
     expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([null, 3])
@@ -154,8 +156,7 @@ test('A rebuild stops before it loses the rows that compaction has removed', () 
     await cluster.sleep(5000)
     expect(await statusOf(cluster)).toMatch(/^rebuilding: stopped, because it would lose 1 row/)
     expect(await lake.values()).toEqual(['new', 'old'])
-    const configs = cluster.machine(1).broker.member.image().topicByName('clicks')?.configs
-    await lake.alter({ 'iceberg.rebuild.lossy.id': configs?.get('iceberg.rebuild.id') ?? '' })
+    await lake.acceptLoss()
     await ended()
     expect(await lake.values()).toEqual(['new'])
   }))
@@ -200,4 +201,60 @@ test('A released writer fails at a fenced table before it starts a conversion', 
     expect(await epochsAfter('float')).toThrow('upgrade')
     await epochsAfter('double')
     expect(await lake.rows()).toHaveLength(3)
+  }))
+
+/** Returns the status after a rebuild has had time to end. */
+async function verdictOf(lake: Lake): Promise<string | null> {
+  await lake.rebuild()
+  await lake.cluster.sleep(10_000)
+  return statusOf(lake.cluster)
+}
+
+const withLake = (story: (lake: Lake) => Promise<void>) =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => story(await Lake.create(cluster)))
+
+const WIDE = { type: 'bytes', logicalType: 'decimal', precision: 30, scale: 0 }
+
+test.each([
+  ['the last bit of a long', { ...WIDE, precision: 18 }, '\x01AAAAAAA', '\x01AAAAAAB'],
+  ['the first byte of a decimal', WIDE, 'AAAAAAAAAA', 'BAAAAAAAAA'],
+])('A rebuild stops before it changes %s', (_, type, before, after) =>
+  withLake(async (lake) => {
+    await lake.register(avro(['x', type, { default: before }]))
+    await lake.add(Buffer.from('{}'))
+    await lake.register(avro(['x', type, { default: after }]))
+    expect(await verdictOf(lake)).toContain('it would change values of the column x;')
+  }),
+)
+
+test('A rebuild stops before it changes a column that lacks some values', () =>
+  withLake(async (lake) => {
+    const text = JSON.stringify({ ...WIDE, precision: 4, scale: 2 })
+    const id = await lake.register({ ...avro(), text })
+    await lake.add(Buffer.of(0, 0, 0, 0, id, 4, 3, 0xe8), Buffer.of(0, 0, 0, 0, id, 2, 5))
+    await lake.alter({ 'schema.avro.decimal.form': 'bare' })
+    expect(await verdictOf(lake)).toMatch(/^rebuilding: stopped/)
+  }))
+
+test('A rebuild stops before it gives a row a value in a new column', () =>
+  withLake(async (lake) => {
+    await lake.register(proto('message M { int32 a = 1; }'))
+    await lake.add(Buffer.from('{"a":1}'))
+    await lake.register(proto('message M { int32 a = 1; int32 b = 2; }'))
+    expect(await verdictOf(lake)).toContain('it would change values of the column b;')
+  }))
+
+test('Plain JSON gets no default of a later field, at any depth', () =>
+  withLake(async (lake) => {
+    const inner = (...more: object[]) => [
+      'null',
+      { type: 'record', name: 'In', fields: [{ name: 'a', type: 'int' }, ...more] },
+    ]
+    await lake.register(avro(['n', inner()]))
+    await lake.add(...['{"n":{"a":1}}', '{"n":null}'].map((text) => Buffer.from(text)))
+    const longer = inner({ name: 'b', type: 'int', default: 5 })
+    await lake.register(avro(['n', longer]))
+    expect(await verdictOf(lake)).toBeNull()
+    await lake.register(avro(['n', longer], ['unit', 'string', { default: 'EUR' }]))
+    expect(await verdictOf(lake)).toBeNull()
   }))

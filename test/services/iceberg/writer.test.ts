@@ -100,7 +100,7 @@ test.each([true, false])(
     const successor = await TableWriter.open(deps)
     await append(successor, 1, 'second')
     await successor.hint()
-    await successor.expire(Infinity)
+    await successor.expire(0, successor.version)
     await successor.hint()
     await successor.sweep()
     await expect(former.hint()).rejects.toMatchObject({ kind: 'fenced' })
@@ -118,24 +118,27 @@ test('Manifests and metadata files stay bounded, and the line of snapshots unbro
   expect(await checkHistory(deps.store, topicId)).toHaveLength(140)
   await writer.sweep()
   expect((await keysOf(deps, '.metadata.json')).length).toBeLessThan(103)
-  await writer.expire(Infinity)
+  await writer.expire(0, writer.version)
   await writer.sweep()
   expect((await keysOf(deps, '.avro')).length).toBeLessThan(12)
   expect((await readTable(deps.store, topicId))?.files).toHaveLength(140)
 })
 
-test('A snapshot ages from the end of the slow commit that replaces it', async () => {
+test('A snapshot ages from the end of the slow commit that replaces it, for any writer', async () => {
   let [nowMs, stallMs] = [0, 0]
   const confirm = (): Promise<void> => ((nowMs += stallMs), Promise.resolve())
-  const writer = await TableWriter.open({ ...depsOf(), clock: { wallMs: () => nowMs }, confirm })
+  const deps = { ...depsOf(), clock: { wallMs: () => nowMs }, confirm }
+  let writer = await TableWriter.open(deps)
   await append(writer, 0, 'first')
   stallMs = 60_000
   await append(writer, 1, 'second')
   stallMs = 0
+  writer = await TableWriter.open(deps)
+  for (const from of [2, 3]) await append(writer, from, 'later')
   await writer.expire(nowMs - 5000)
-  expect(writer.tables.topics.metadata.snapshots).toHaveLength(2)
+  expect(writer.tables.topics.metadata.snapshots).toHaveLength(4)
   await writer.expire(nowMs + 5000)
-  expect(writer.tables.topics.metadata.snapshots).toHaveLength(1)
+  expect(writer.tables.topics.metadata.snapshots).toHaveLength(3)
 })
 
 function lineOf(ids: readonly number[], summary = {}): Metadata {
@@ -155,7 +158,7 @@ test.each([
   const metadata = lineOf(ids, summary)
   expect(metadata.snapshots.map((one) => one['snapshot-id'])).toEqual(ids.slice(-count))
   expect(readableOf(metadata)).toHaveLength(count + 16)
-  const oldestAfter = (ms: number) => readableOf(withoutExpired(metadata, ms, 0))[0]
+  const oldestAfter = (id: number) => readableOf(withoutExpired(metadata, id - 1))[0]
   expect(oldestAfter(0)).toMatchObject({ 'sequence-number': 1 })
   expect(oldestAfter(150)?.['sequence-number']).toBeLessThan(150)
   expect(oldestAfter(1150)).toMatchObject({ 'sequence-number': 1149 })
@@ -163,7 +166,7 @@ test.each([
 
 test('The line of an older release starts after its last hole', () => {
   const whole = lineOf([1, 2, 3, 4, 5])
-  const metadata = withoutExpired({ ...whole, snapshots: whole.snapshots.toSpliced(2, 1) }, 0, 0)
+  const metadata = withoutExpired({ ...whole, snapshots: whole.snapshots.toSpliced(2, 1) }, 0)
   expect(metadata.snapshots.map((one) => one['snapshot-id'])).toEqual([4, 5])
   expect(readableOf(metadata)).toHaveLength(4)
 })

@@ -281,6 +281,45 @@ test("A mirror's table waits for the source's first schema, but not for ever for
     expect(await lake.rows('dead_letters')).toMatchObject([{ kafka_offset: 1n }])
   }))
 
+const withMirroredTable = (story: (east: SimCluster, lake: Lake) => Promise<void>) =>
+  sales({ schemas: true }, async (east, west) => {
+    const lake = new Lake(west, topicIn(west, 'sales'), 1)
+    await lake.alter(EAGER)
+    await lake.caughtUp()
+    await story(east, lake)
+  })
+
+test("A mirror's table waits for each version of plain JSON, also through a restart", () =>
+  withMirroredTable(async (east, lake) => {
+    const west = lake.cluster
+    for (const name of ['a', 'b', 'c']) {
+      await produce(east, 'sales', batchOf([Buffer.from(`{"${name}":1}`)]), 0)
+      await west.sleep(1300)
+      if (name === 'c') {
+        await act(west, 'pause')
+        await west.machine(1).stop()
+        await west.machine(1).start()
+        await west.sleep(120_000)
+        expect(west.logged('cannot update an Iceberg table')).not.toEqual([])
+      }
+      const schema = avro([{ name, type: 'long', default: 0 }])
+      await apiOf(brokerOf(east).schemas)('POST /subjects/sales-value/versions', schema)
+      if (name === 'c') await act(west, 'resume')
+      await west.sleep(20_000)
+    }
+    expect([(await lake.rows()).length, await lake.rows('dead_letters')]).toEqual([4, []])
+  }))
+
+test("The rebuild of a mirror's table ends while invalid records arrive", () =>
+  withMirroredTable(async (east, lake) => {
+    for (let round = 0; round < 60; round++) {
+      if (round === 20) await lake.rebuild()
+      await produce(east, 'sales', batchOf([Buffer.from('{"cents":"bad"}'), framed(7, 2)]), 0)
+      await east.sleep(300)
+    }
+    expect(lake.cluster.logged('an Iceberg table is rebuilt')).toHaveLength(1)
+  }))
+
 test('A restored mirror keeps the origin of its records', () => {
   const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
   return sales({ configs }, async (_, west) => {

@@ -122,7 +122,7 @@ test('verifyBucket() finds segments without a head, unless they may be the first
     ])
   }))
 
-test('copyBucket() copies all but what a broker builds again', () =>
+test('copyBucket() copies all but hints and the history of tables', () =>
   withSite(ALONE, async (site) => {
     const { cluster } = site
     const to = newBucket(site)
@@ -137,7 +137,7 @@ test('copyBucket() copies all but what a broker builds again', () =>
     expect(await faultsIn(site, to)).toEqual([])
     cluster.machine(1).bucket = to
     await cluster.startAll()
-    await cluster.until(() => keysOf(to, 'intake').length === 0 && keysOf(to, 'iceberg').length > 0)
+    await cluster.until(() => keysOf(to, 'intake').length === 0)
     expect((await valuesOf(site)).slice(-4)).toEqual(['x', 'y', 'z', 'waiting'])
   }))
 

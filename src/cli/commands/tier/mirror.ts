@@ -5,7 +5,9 @@ import { Command } from 'commander'
 import { OperatingError } from '../../../base/errors.ts'
 import { floorIn } from '../../../cluster/decide/storage-mode.ts'
 import { restoresOf } from '../../../cluster/gateway-routing.ts'
+import { icebergMark } from '../../../cluster/iceberg-rules.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import { backUpTables } from '../../../services/iceberg/core/backup.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
 import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
@@ -92,17 +94,14 @@ const COPIES: ByKind<Step | null> = {
   // They hold deleted values, and no broker would expire them in a backup.
   pastManifest: null,
   pastSegment: null,
-  icebergAside: async (copy) => {
-    for (const id of restoredTopics(copy)) await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
-  },
+  iceberg: copyTables,
+  icebergAside: copyTables,
   gone: ofAllTopics(copyDeletions),
   snapshot: unlessMoved(({ from, to, crypto }) => copySnapshot(from, to, crypto)),
   moment: ofAllTopics(unlessMoved(({ from, to }) => copyMoments(from, to))),
   // The copy is ahead of the same disks as its source.
   history: ofAllTopics(unlessMoved(copyMark)),
   copied: ofAllTopics(({ to }) => to.put(COPIED_ALL_KEY, new Uint8Array(0))),
-  // A table names its files by their URLs. A broker builds it again from the log.
-  iceberg: null,
   // A broker writes these for the store that it uses.
   hint: null,
   presence: null,
@@ -201,6 +200,23 @@ async function copyAsides(copy: Copy): Promise<void> {
   }
 }
 
+/** A table can have rows that the log lacks, and can be newer than the snapshot. */
+async function copyTables(copy: Copy): Promise<void> {
+  const { image, options, archived, result } = copy
+  const others = options.topic === undefined ? [...(image?.allTopics() ?? [])] : []
+  for (const id of new Set([...archived, ...others.map((topic) => topic.id)])) {
+    const isOff = image?.topicById(id) !== undefined && !image.property(icebergMark(id))
+    await backUpTables(copy, id, isOff).catch((error: unknown) => {
+      if (!isFaultOfPart(error)) throw error
+      result.faults.push(error.message)
+    })
+    await copyPrefix(copy, `${icebergPrefix(id)}aside/`)
+  }
+}
+
+const isFaultOfPart = (error: unknown): error is OperatingError =>
+  error instanceof OperatingError && /^(corrupt|absent|fenced)$/.test(error.kind)
+
 /** Returns whether the target has the whole archive. */
 async function copyPartition(copy: Copy, head: Manifest | AuditFinding): Promise<boolean> {
   const { result } = copy
@@ -213,8 +229,7 @@ async function copyPartition(copy: Copy, head: Manifest | AuditFinding): Promise
     })
     return true
   } catch (error) {
-    const isOwn = error instanceof OperatingError && /^(corrupt|absent|fenced)$/.test(error.kind)
-    if (!isOwn) throw error
+    if (!isFaultOfPart(error)) throw error
     const hasGoneOn = copy.hasMoved && !('fault' in head) && (await isPrimaryIn(copy, head))
     result.faults.push(
       hasGoneOn

@@ -1,16 +1,15 @@
-// Compares a rebuilt table with the one that it is to replace. Each row must still exist, and each
-// column that both have must have the same values. Exempt are the columns that a rebuild is meant
-// to change (rows/review.ts), and the rows that were dead letters.
+// Compares a rebuilt table with the one that it is to replace. Each row must still exist, with
+// the same values (core/lasting.ts). Only a dead letter may become something else.
 //
 // It reads all files of both, a few in each round, so the table stays current meanwhile. The last
 // round also compares the rows that have come since the first.
-import { damaged } from '../core/head.ts'
+import type { Columns } from '../core/format/columns.ts'
 import { columnsOf, nextOffsetsOf } from '../core/format/metadata.ts'
 import type { JobRunner } from '../core/jobs.ts'
-import type { Digest, DigestJob } from '../core/parquet/digest.ts'
+import { addDigest, type Digest, type DigestJob } from '../core/parquet/digest.ts'
 import { keyOfPath } from '../core/reader.ts'
 import { reaches } from '../core/rollback.ts'
-import { lastingColumns, type Lasting } from '../core/lasting.ts'
+import { differences } from '../core/lasting.ts'
 import type { Place } from '../core/table.ts'
 import { FILE_RAW_BYTES, type KnownFile } from '../core/upkeep.ts'
 import type { Tables } from '../core/writer.ts'
@@ -19,6 +18,7 @@ import type { Tables } from '../core/writer.ts'
 const OFFSET_ID = 2
 /** A smaller file counts as this, because of its request. */
 const FILE_BYTES_MIN = FILE_RAW_BYTES / 256
+const NAMES_MAX = 10
 
 const overlap = (a: KnownFile, b: KnownFile): boolean =>
   a.origin.offsets.some(([partition, first, last]) =>
@@ -27,28 +27,37 @@ const overlap = (a: KnownFile, b: KnownFile): boolean =>
     ),
   )
 
-type Range = Pick<DigestJob, 'starts' | 'ends'>
+type Range = Required<Pick<DigestJob, 'starts' | 'ends'>>
 type Side = 'old' | 'oldLetters' | 'next' | 'nextLetters'
 
 /** The comparison of one range of offsets. */
 interface Pass {
   readonly range: Range
-  readonly columns: readonly Lasting[]
+  readonly columns: Readonly<Record<'old' | 'next', Columns>>
+  /** The files of both sides when it began. */
+  readonly paths: readonly string[]
   readonly letters: readonly KnownFile[]
   readonly due: { readonly file: KnownFile; readonly side: Side }[]
   readonly sums: Readonly<Record<Side, Digest>>
 }
 
-function passOf(old: Tables, next: Tables, starts: readonly number[], namesContext: boolean): Pass {
+const pathsOf = (...sides: Tables[]): string[] =>
+  sides
+    .flatMap((side) => [...side.topics.files, ...side.dead_letters.files])
+    .map(({ path }) => path)
+
+function listed(names: readonly string[]): string {
+  const rest = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+  return `the column${names.length > 1 ? 's' : ''} ${names.slice(0, NAMES_MAX).join(', ')}${rest}`
+}
+
+function passOf(old: Tables, next: Tables, starts: readonly number[]): Pass {
   const due = ({ files }: Tables['topics'], side: Side): Pass['due'] =>
     files.filter((file) => reaches(file, starts)).map((file) => ({ file, side }))
   return {
     range: { starts, ends: nextOffsetsOf(old.topics.metadata) },
-    columns: lastingColumns(
-      columnsOf(old.topics.metadata),
-      columnsOf(next.topics.metadata),
-      namesContext,
-    ),
+    columns: { old: columnsOf(old.topics.metadata), next: columnsOf(next.topics.metadata) },
+    paths: pathsOf(old, next),
     letters: old.dead_letters.files.filter((file) => reaches(file, starts)),
     // The old dead letters are read first, so they are known to be whole when they are used again.
     due: [
@@ -67,21 +76,19 @@ function lossIn({ sums: { old, oldLetters, next, nextLetters }, columns }: Pass)
   const lost = Math.max(rows, rows + countOf(oldLetters) - countOf(nextLetters) - countOf(next, 0))
   if (lost > 0)
     return `it would lose ${lost} row${lost > 1 ? 's' : ''} that the log lacks or cannot decode`
-  const totalOf = (digest: Digest, ids: readonly number[]): string =>
-    String(
-      ids.reduce(
-        ([count = 0, sum = 0], id) => [
-          count + countOf(digest, id),
-          (sum + (digest.get(id)?.[1] ?? 0)) | 0,
-        ],
-        [0, 0],
-      ),
-    )
-  const changed = columns.find(({ before, after }) => totalOf(old, before) !== totalOf(next, after))
-  return changed ? `it would change values of the column ${changed.path}` : null
+  const { changed, converted } = differences(
+    { columns: columns.old, sums: old },
+    { columns: columns.next, sums: next },
+  )
+  if (changed.length > 0) return `it would change values of ${listed(changed)}`
+  if (converted.length === 0) return null
+  return `it would round values of ${listed(converted)}, or turn them into JSON text`
 }
 
-/** One comparison. No file of either side may be deleted before its end. */
+/** The verdict if a file of the rebuilt table is damaged. */
+export const SPOILT = 'spoilt'
+
+/** One comparison. It goes on after a failure, and starts again if either side loses a file. */
 export class Comparison {
   /** That of the rebuilt table. */
   readonly uuid: string
@@ -103,17 +110,16 @@ export class Comparison {
     old: Tables,
     next: Tables,
     starts: readonly number[],
-    namesContext: boolean,
   ): Promise<string | null | undefined> {
-    const first = (this.#pass ??= passOf(old, next, starts, namesContext))
+    const paths = new Set(pathsOf(old, next))
+    if (this.#pass?.paths.every((path) => paths.has(path)) === false) this.#pass = undefined
+    const first = (this.#pass ??= passOf(old, next, starts))
     const loss = await this.#compare(first, FILE_RAW_BYTES)
-    if (loss !== null) return loss === 'damaged' ? null : loss
+    if (loss !== null) return loss
     const from = starts.map((start, at) => Math.max(start, first.range.ends[at] ?? 0))
-    const rest = await this.#compare(passOf(old, next, from, namesContext), Infinity)
-    return rest === 'damaged' ? null : rest
+    return this.#compare(passOf(old, next, from), Infinity)
   }
 
-  /** A damaged file of the old table must not prevent the rebuild that heals it. */
   async #compare(pass: Pass, bytesMax: number): Promise<string | null | undefined> {
     const { store, topicId } = this.#place
     for (let bytes = 0; bytes < bytesMax; pass.due.pop()) {
@@ -125,12 +131,9 @@ export class Comparison {
         views.push((await store.get(keyOfPath(topicId, path)))?.bytes ?? new Uint8Array(0))
       const job = { kind: 'digest', checksum: file.origin.crc32c, ...pass.range } as const
       const found = await this.#jobs.run(job, views)
-      if (found === null && side.startsWith('old')) return 'damaged'
-      if (found === null) throw damaged(keyOfPath(topicId, file.path))
-      for (const [id, [count, sum]] of found) {
-        const [before = 0, total = 0] = pass.sums[side].get(id) ?? []
-        pass.sums[side].set(id, [before + count, (total + sum) | 0])
-      }
+      if (found === null && side.startsWith('next')) return SPOILT
+      if (found === null) return `it cannot compare the damaged ${keyOfPath(topicId, file.path)}`
+      addDigest(pass.sums[side], found)
       bytes += Math.max(file.origin.rawBytes, FILE_BYTES_MIN)
     }
     return undefined

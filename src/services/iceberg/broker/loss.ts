@@ -28,7 +28,7 @@ export async function lostRow(
     const places = new Set(near.map(({ partition, offset }) => `${partition} ${offset}`))
     const bytes = (await store.get(keyOfPath(topicId, path)))?.bytes ?? new Uint8Array(0)
     const found = await jobs.run({ kind: 'search', checksum: origin.crc32c, places }, [bytes])
-    // A damaged file must not prevent the rebuild that heals it.
+    // The comparison reports a damaged file.
     for (const place of found ?? places) lost.delete(place)
   }
   return lost.values().next().value

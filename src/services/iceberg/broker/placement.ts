@@ -1,7 +1,9 @@
 // Decides which store holds a topic's tables. They can have rows that the log lacks, so a move
 // copies them. Only a disabled setting deletes them.
 //
-//   list both stores ▶ copy ▶ mark the new one ▶ empty the listed store that is not marked
+//   list both stores ▶ copy ▶ mark the new one ▶ hide the other ▶ empty it
+//
+// The last step waits for the snapshot retention, because queries may still read those files.
 import { OperatingError } from '../../../base/errors.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { icebergMark, icebergMove } from '../../../cluster/iceberg-rules.ts'
@@ -9,8 +11,8 @@ import { MAIN_STORE } from '../../../config/broker-values.ts'
 import type { ObjectStore, StoreCall } from '../../../ports/object-store.ts'
 import { firstObjects, hasObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
-import { icebergHeadKey } from '../core/head.ts'
-import { TableWriter, type WriterDeps } from '../core/writer.ts'
+import { TABLES, icebergHeadKey } from '../core/head.ts'
+import { TableWriter, type RebuildRequest, type WriterDeps } from '../core/writer.ts'
 import type { IcebergDeps } from './context.ts'
 
 /** Lets `signal` cancel every request to a store. */
@@ -28,6 +30,9 @@ function abortable(store: ObjectStore, signal: AbortSignal): ObjectStore {
     close: () => Promise.resolve(),
   }
 }
+
+/** By store: the wall time at which the tables have left it, 0 for never, or null during a move. */
+type Departures = Record<string, number | null>
 
 /** The store of one topic's tables. */
 export class Placement {
@@ -53,29 +58,60 @@ export class Placement {
     return values?.iceberg === undefined ? null : (values.stores[0] ?? this.marked ?? MAIN_STORE)
   }
 
-  /** The stores of a move that has not been cleaned up, as JSON, or null. */
-  get moving(): string | null {
+  /** Whether a move has begun, and a second store may show the tables. */
+  get isMoving(): boolean {
+    return Object.values(this.#departures).includes(null)
+  }
+
+  /** False while the marked store has the files of an earlier stay, which a sweep would delete. */
+  get maySweep(): boolean {
+    return !Object.hasOwn(this.#departures, this.marked ?? '')
+  }
+
+  get #listed(): string | null {
     return this.#deps.member.image().property(icebergMove(this.#topicId)) ?? null
   }
 
-  /** Brings the tables to the wanted store. With `mayLose`, it gives up a store that is gone. */
-  async move(rebuildId: number, mayLose: boolean): Promise<void> {
-    const { marked, wanted, moving } = this
-    const exists = (name: string | null): boolean =>
-      this.#deps.tiering?.tier.stores.some((store) => store.name === name) === true
-    if (moving !== null) {
-      for (const name of (JSON.parse(moving) as string[]).filter(exists))
-        await this.#empty(name, () => this.marked === name || this.moving !== moving)
-      await this.#set(icebergMove, moving, null)
-    }
+  get #departures(): Departures {
+    return JSON.parse(this.#listed ?? '{}') as Departures
+  }
+
+  /** Brings the tables to the wanted store. A lossy rebuild gives up lost or damaged ones. */
+  async move(rebuild: RebuildRequest, retentionMs: number): Promise<void> {
+    const { marked, wanted } = this
+    await this.clean(retentionMs)
     if (marked === wanted) return
     if (marked !== null && wanted === null) await this.#empty(marked, () => this.wanted !== null)
-    const isGone = mayLose && !exists(marked)
-    if (marked !== null && wanted !== null && !isGone) await this.#copy(marked, wanted, rebuildId)
+    const isGone = rebuild.mayLose && !this.#exists(marked)
+    if (marked !== null && wanted !== null && !isGone) await this.#copy(marked, wanted, rebuild)
     if (this.wanted === wanted) await this.#set(icebergMark, marked, wanted)
   }
 
-  async #copy(marked: string, wanted: string, rebuildId: number): Promise<void> {
+  /** Hides the tables in the stores that they have left, and deletes them after `retentionMs`. */
+  async clean(retentionMs: number): Promise<void> {
+    const { clock } = this.#deps.ports
+    const [listed, isMoving] = [this.#listed, this.isMoving]
+    const rest: Departures = {}
+    for (const [name, leftMs] of Object.entries(this.#departures)) {
+      if (!this.#exists(name)) continue
+      const isNeeded = (): boolean => this.marked === name || this.#listed !== listed
+      const isOver = leftMs === 0 || (leftMs === null ? 0 : clock.wallMs() - leftMs) >= retentionMs
+      if (isOver || isMoving) await this.#empty(name, isNeeded, isOver ? '' : 'aside/')
+      if (!isOver) rest[name] = leftMs ?? Math.ceil(clock.wallMs())
+    }
+    const text = Object.keys(rest).length === 0 ? null : JSON.stringify(rest)
+    if (text !== listed) await this.#set(icebergMove, listed, text)
+  }
+
+  #exists(name: string | null): boolean {
+    return this.#deps.tiering?.tier.stores.some((store) => store.name === name) === true
+  }
+
+  async #copy(marked: string, wanted: string, rebuild: RebuildRequest): Promise<void> {
+    const [listed, departures] = [
+      this.#listed,
+      { [wanted]: 0, ...this.#departures, [marked]: null },
+    ]
     const [{ store: from }, deps] = [this.#open(marked), this.writerDeps(wanted)]
     const prefix = icebergPrefix(this.#topicId)
     const isTaken = (await deps.store.head(icebergHeadKey(this.#topicId))) !== null
@@ -86,12 +122,12 @@ export class Placement {
         `${text}: remove that, or put ${marked} first in tier.stores`,
       )
     }
-    await this.#set(icebergMove, null, JSON.stringify([marked, wanted]))
+    await this.#set(icebergMove, listed, JSON.stringify(departures))
     for await (const { key } of listUnordered(from, `${prefix}aside/`)) {
       const found = await from.get(key)
       if (found !== null) await deps.store.put(key, found.bytes)
     }
-    await TableWriter.copy(from, deps, rebuildId)
+    await TableWriter.copy(from, deps, rebuild)
   }
 
   async #set(nameOf: typeof icebergMark, from: string | null, to: string | null): Promise<void> {
@@ -132,15 +168,18 @@ export class Placement {
     }
   }
 
-  async #empty(name: string, isNeeded: () => boolean): Promise<void> {
+  /** Deletes the objects by which readers find the tables, and all in `folder`. */
+  async #empty(name: string, isNeeded: () => boolean, folder = ''): Promise<void> {
     if (isNeeded()) return
     const { store, confirm } = this.#open(name)
+    const prefix = icebergPrefix(this.#topicId)
+    const hints = TABLES.map((table) => `${prefix}${table}/metadata/version-hint.text`)
     // Readers must lose the head first. A listing counts only if no new table can be in it.
-    for (let keys = [icebergHeadKey(this.#topicId)]; keys.length > 0;) {
+    for (let keys = [icebergHeadKey(this.#topicId), ...hints]; keys.length > 0;) {
       await Promise.all([confirm(), this.#deps.log.fresh.catchUp()])
       if (isNeeded()) return
       await store.delete(keys)
-      const objects = await firstObjects(store, icebergPrefix(this.#topicId), 1000)
+      const objects = await firstObjects(store, prefix + folder, 1000)
       keys = objects.map(({ key }) => key)
     }
   }

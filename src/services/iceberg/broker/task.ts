@@ -21,7 +21,8 @@ import { columnNotes, rebuildReasons } from '../core/rows/review.ts'
 import type { Change, Place } from '../core/table.ts'
 import type { KnownFile } from '../core/upkeep.ts'
 import { TableWriter, engineUrl, unlessCorrupt, type Side, type Tables } from '../core/writer.ts'
-import { Comparison } from './comparison.ts'
+import { Arrivals } from './arrival.ts'
+import { Comparison, SPOILT } from './comparison.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
 import { requestRollback } from './departure.ts'
@@ -36,6 +37,8 @@ const BACKOFF = { firstMs: 500, waitMsMax: 30_000 }
 const RETRY_MS = 5_000
 /** The pause before a stopped rebuild checks whether the cause is gone. */
 const STOPPED_MS = 60_000
+/** The pause before a mirror asks again whether its schemas have arrived. */
+const ARRIVAL_MS = 1_000
 /** The shortest interval of a busy topic. */
 const EARLY_MS_MIN = 1_000
 /** Shorter failures are normal while brokers start and leaders change, and are not logged. */
@@ -69,6 +72,7 @@ export class TableTask {
   readonly #records: TopicRecords
   readonly #stagedRecords: TopicRecords
   readonly #converter: Converter
+  readonly #arrivals: Arrivals
   readonly #upkeep: Upkeep
   #pause = new AbortController()
   #writer: TableWriter | null = null
@@ -94,6 +98,7 @@ export class TableTask {
     this.#records = new TopicRecords(deps, id, signal)
     this.#stagedRecords = new TopicRecords(deps, id, signal)
     this.#converter = new Converter(deps, name)
+    this.#arrivals = new Arrivals(deps, id)
     this.#upkeep = new Upkeep(deps, signal)
     this.#currentMs = this.#passMs = this.#nowMs
   }
@@ -137,7 +142,8 @@ export class TableTask {
       try {
         waitMs = await this.#round()
         const staged = this.progress === null ? null : this.#stagedRecords.failure
-        const partial = this.#upkeep.failure ?? this.#records.failure ?? staged
+        const partial =
+          this.#upkeep.failure ?? this.#records.failure ?? staged ?? this.#arrivals.failure
         this.error = partial && `Cannot update the Iceberg table: ${partial.message}`
         failed = 0
         if (partial === null) failures.clear(this)
@@ -149,6 +155,8 @@ export class TableTask {
         if (error instanceof AssertionError) throw error
         if (isOver()) break
         this.#writer = null
+        if (error instanceof OperatingError && error.kind === 'corrupt')
+          this.progress = 'stopped, because it cannot compare a damaged table'
         this.error = `Cannot update the Iceberg table: ${asError(error).message}`
         if (this.#nowMs - goodMs > QUIET_MS) failures.report(this, error, this.#fields)
         waitMs = backoffMs(++failed, BACKOFF)
@@ -172,27 +180,34 @@ export class TableTask {
     // With outdated metadata, this broker could bring back a table that was deleted.
     if (this.#writer === null || !member.hasLease) await log.fresh.catchUp()
     this.#stop.signal.throwIfAborted()
-    const { marked, wanted, moving } = this.#placement
+    const { marked, wanted, isMoving } = this.#placement
     const topic = member.image().topicById(this.#topicId)
     const values = topic && settings.topic(topic.configs).iceberg
     const id = values?.rebuildId ?? 0
-    const request = { id, isPending: topic !== undefined && pendingRebuild(member.image(), topic) }
-    if (!topic || !values || marked === null || marked !== wanted || moving !== null) {
+    const isPending = topic !== undefined && pendingRebuild(member.image(), topic)
+    const request = { id, mayLose: isPending && values?.lossyRebuildId === id }
+    if (!topic || !values || marked === null || marked !== wanted || isMoving) {
       this.#writer = null
       this.#fillMs = 0
-      await this.#placement.move(id, request.isPending && values?.lossyRebuildId === id)
+      await this.#placement.move(request, values?.snapshotRetentionMs ?? -Infinity)
       return 1
     }
-    if (this.#writer === null) this.#comparison = null
     const startMs = this.#nowMs
-    const isDue = this.#writer === null || startMs >= this.#dueMs(values)
+    const isDue =
+      this.#writer === null || this.#arrivals.isWaiting || startMs >= this.#dueMs(values)
     if (isDue) await this.#records.survey(topic)
     const writerDeps = this.#placement.writerDeps(marked)
     const writer = (this.#writer ??= await TableWriter.open(writerDeps, request))
     const { rewriteMs } = writerDeps.store.traits
-    const rebuilds = request.isPending && (id > writer.rebuilt || writer.isBroken)
-    if (writer.isBroken && !rebuilds) throw new OperatingError('retry', 'Its rebuild was cancelled')
-    await this.#rollBack(writer, writerDeps, rebuilds)
+    const rebuilds = isPending && (id > writer.rebuilt || writer.isBroken)
+    if (writer.isBroken && !request.mayLose)
+      throw new OperatingError('retry', 'Its rebuild was cancelled')
+    await this.#rollBack(writer, writerDeps, rebuilds && request.mayLose)
+    if (isDue) {
+      this.#nextOffsets = writer.isBroken ? [] : nextOffsetsOf(writer.tables.topics.metadata)
+      await this.#arrivals.update(this.#records, this.#nextOffsets)
+    }
+    if (writer.isBroken && this.#arrivals.isWaiting) return ARRIVAL_MS
     if (isDue && !writer.isBroken) {
       await this.#review(writer)
       await this.#append(writer, startMs)
@@ -206,13 +221,15 @@ export class TableTask {
     if (!writer.isBroken) {
       await writer.hint()
       this.#examine(writer, writerDeps)
-      if (request.isPending && writer.rebuilt >= id) await this.#acknowledge(id)
-      const starts = startsOf(this.#records)
+      if (isPending && writer.rebuilt >= id) await this.#acknowledge(id)
+      const [starts, { maySweep }] = [startsOf(this.#records), this.#placement]
       if (this.#comparison === null)
-        hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts })
+        hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts, maySweep })
     }
+    await this.#placement.clean(values.snapshotRetentionMs)
     const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS
-    const dueMs = writer.isBroken ? Infinity : this.#dueMs(values) - this.#nowMs
+    const nextMs = this.#arrivals.isWaiting ? ARRIVAL_MS : this.#dueMs(values) - this.#nowMs
+    const dueMs = writer.isBroken ? Infinity : nextMs
     const waitMs = Math.min(hasMore ? 0 : dueMs, writer.staged === null ? Infinity : stagedMs)
     return Math.max(waitMs, rewriteMs, 1)
   }
@@ -225,12 +242,13 @@ export class TableTask {
     { rebuildId: id, lossyRebuildId }: IcebergSettings,
   ): Promise<void> {
     const records = this.#stagedRecords
-    const mayLose = lossyRebuildId === id || writer.isBroken
+    const mayLose = lossyRebuildId === id
     if (!mayLose && this.#stopped?.id === id && this.#nowMs < this.#stopped.untilMs) return
     const hadStopped = this.#stopped?.id === id
     this.#stopped = null
     const { icebergJobs, telemetry } = this.#deps.ports
-    const stop = (reason: string, remedy: string, forMs: number): void => {
+    const stop = (cause: string, remedy: string, forMs: number): void => {
+      const reason = cause.replaceAll(/\p{Cc}/gu, '?')
       const command = `stratalog topic rebuild-iceberg ${this.name} --accept-loss`
       this.#stopped = { id, untilMs: this.#nowMs + forMs }
       this.progress = `stopped, because ${reason}; ${remedy}, or run: ${command}`
@@ -241,7 +259,7 @@ export class TableTask {
       const lost = await lostRow(refusals, writer.tables, place, icebergJobs)
       if (lost === undefined) return true
       const row = `offset ${lost.offset} of partition ${lost.partition}`
-      const why = lost.reason.slice(0, 500).replaceAll(/\p{Cc}/gu, '?')
+      const why = lost.reason.slice(0, 500)
       stop(`the row at ${row} would become a dead letter: the ${why}`, 'correct that', STOPPED_MS)
       return false
     }
@@ -265,12 +283,12 @@ export class TableTask {
     if (!isComplete || records.failure !== null || isBehind) return
     if (!mayLose) {
       const comparison = (this.#comparison ??= new Comparison(uuid, place, icebergJobs))
-      const namesContext = this.#deps.settings.topic(topic.configs).schemaContext !== undefined
-      const step = () => comparison.step(writer.tables, tables, startsOf(records), namesContext)
+      const step = () => comparison.step(writer.tables, tables, startsOf(records))
       const loss = await this.#deps.jobs.with(1, step, this.#stop.signal)
       this.progress = 'comparing the tables'
       if (loss === undefined) return
       this.#comparison = null
+      if (loss === SPOILT) return writer.unstage()
       if (loss !== null) {
         stop(loss, 'unset iceberg.rebuild.id', Infinity)
         return
@@ -316,7 +334,7 @@ export class TableTask {
   }
 
   /** Does the rollback that the metadata asks for. Repeating it loses no row of the log. */
-  async #rollBack(writer: TableWriter, place: Place, rebuilds: boolean): Promise<void> {
+  async #rollBack(writer: TableWriter, place: Place, mayLose: boolean): Promise<void> {
     const { member, log, jobs, ports, settings } = this.#deps
     const configs = member.image().topicById(this.#topicId)?.configs
     const name = icebergRollback(this.#topicId)
@@ -329,7 +347,7 @@ export class TableTask {
     }
     const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)
     const rolling = writer.isBroken ? null : jobs.with(1, work, this.#stop.signal)
-    const rowsAside = await (rebuilds ? rolling?.catch(unlessCorrupt) : rolling)
+    const rowsAside = await (mayLose ? rolling?.catch(unlessCorrupt) : rolling)
     const fields = { ...this.#fields, rowsAside: rowsAside ?? 0 }
     if (typeof rowsAside !== 'number') await writer.abandon()
     else ports.telemetry.log('info', 'an Iceberg table agrees with its log again', fields)
@@ -358,10 +376,14 @@ export class TableTask {
     const { nextOffsets, epochs } = positions
     const movesBack = stored.nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
     if (movesBack && (await this.#departs(tables, stored.nextOffsets, nextOffsets))) return false
-    const repeats = records.hasBelow(positions, repeatsOf(metadata))
+    const arrived = this.#arrivals.limits(nextOffsetsOf(writer.tables.topics.metadata))
+    const again = repeatsOf(metadata).map((end, at) =>
+      Math.min(end, arrived ? (arrived[at] ?? 0) : end),
+    )
+    const repeats = records.hasBelow(positions, again)
     const operation = repeats ? 'overwrite' : 'append'
     const pass = async (): Promise<boolean> => {
-      const limits = repeats ? repeatsOf(metadata) : undefined
+      const limits = repeats ? again : arrived
       const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
       const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
@@ -410,10 +432,10 @@ export class TableTask {
     return true
   }
 
-  /** Adds records that the survey at `startMs` has seen. */
-  async #append(writer: TableWriter, startMs: number): Promise<void> {
-    this.#nextOffsets = nextOffsetsOf(writer.tables.topics.metadata)
-    if (!(await this.#pass(writer, 'tables', this.#records))) return
+  /** Adds records that the survey at `surveyMs` has seen. */
+  async #append(writer: TableWriter, surveyMs: number): Promise<void> {
+    if (!(await this.#pass(writer, 'tables', this.#records)) || this.#arrivals.isWaiting) return
+    const startMs = this.#arrivals.take() ?? surveyMs
     if (this.#records.failure === null) this.#currentMs = startMs
     const fillMs = ((startMs - this.#passMs) * PASS_BYTES) / 2 / (this.#readBytes + 1)
     this.#fillMs = this.#readBytes === 0 ? Infinity : Math.max(fillMs, EARLY_MS_MIN)

@@ -15,6 +15,8 @@ import type { IcebergDeps } from './context.ts'
 
 const INTERVALS_PER_PERIOD = 10
 const PERIOD_MS_MAX = 600_000
+/** The most versions that are noted in one snapshot retention. */
+const SEEN_MAX = 16
 
 type UpkeepDeps = IcebergDeps & { readonly jobs: Semaphore }
 
@@ -28,8 +30,8 @@ export class Upkeep {
   readonly #damaged = new Set<string>()
   #period = { startMs: -Infinity, version: 0, quietSequence: 0, starts: [] as readonly number[] }
   #isSwept = true
-  /** A version and the monotonic time at which its writer had it. */
-  #seen: { writer: TableWriter; version: number; atMs: number } | null = null
+  /** Versions of a table, each with a monotonic time at which readers had it. Oldest first. */
+  #seen: { uuid: string; version: number; atMs: number }[] = []
 
   constructor(deps: UpkeepDeps, signal: AbortSignal) {
     this.#deps = deps
@@ -40,7 +42,7 @@ export class Upkeep {
   async step(
     writer: TableWriter,
     place: Place,
-    values: IcebergSettings & { readonly starts: readonly number[] },
+    values: IcebergSettings & { readonly starts: readonly number[]; readonly maySweep: boolean },
   ): Promise<boolean> {
     const { clock } = this.#deps.ports
     const periodMs = Math.min(INTERVALS_PER_PERIOD * values.commitMs, PERIOD_MS_MAX)
@@ -60,7 +62,7 @@ export class Upkeep {
     if (!this.#isSwept) {
       await this.#expire(writer, values.snapshotRetentionMs)
       await writer.hint()
-      await writer.sweep().catch((error: unknown) => this.#tolerate(error))
+      if (values.maySweep) await writer.sweep().catch((error: unknown) => this.#tolerate(error))
       this.#isSwept = true
     }
     return this.tidy(writer, place, 'tables', this.#period.starts)
@@ -94,14 +96,16 @@ export class Upkeep {
     return false
   }
 
-  /** Snapshots keep their future times after a clock that ran ahead is corrected, but still age. */
+  /** Timestamps do not age the last commits, or those of a clock that ran ahead. Watching does. */
   #expire(writer: TableWriter, retentionMs: number): Promise<void> {
     const { clock } = this.#deps.ports
-    const now = { writer, version: writer.version, atMs: clock.monotonicMs() }
-    const seen = this.#seen?.writer === writer ? this.#seen : now
-    const isAged = now.atMs - seen.atMs >= retentionMs
-    this.#seen = isAged ? now : seen
-    return writer.expire(clock.wallMs() - retentionMs, isAged ? seen.version : 0)
+    const [uuid, atMs] = [writer.tables.topics.metadata['table-uuid'], clock.monotonicMs()]
+    const own = this.#seen.filter((seen) => seen.uuid === uuid)
+    const aged = own.findLastIndex((seen) => atMs - seen.atMs >= retentionMs)
+    if (atMs - (own.at(-1)?.atMs ?? -Infinity) >= retentionMs / SEEN_MAX)
+      own.push({ uuid, version: writer.version, atMs })
+    this.#seen = own.slice(Math.max(aged, 0))
+    return writer.expire(clock.wallMs() - retentionMs, own[aged]?.version)
   }
 
   async #changeOf(

@@ -165,7 +165,7 @@ async function createViews(
     const sources = { ...origin, folder: engine.folder, onRead }
     const gathering = gatherJoined(
       sources,
-      fields,
+      { fields, times },
       (from, first) => gatherFiles(from, topic, times, fields?.length !== 0, first),
       (files) => countRows(engine, files, times),
     )

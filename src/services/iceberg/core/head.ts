@@ -31,6 +31,8 @@ export interface Head {
   readonly tables: MetadataFiles
   /** The highest `iceberg.rebuild.id` that `tables` satisfy. */
   readonly rebuilt?: number
+  /** Set by backup.ts. Only the current snapshots have their objects, under other URLs. */
+  readonly isCopy?: true
   /** The tables that a rebuild is filling. Readers ignore them. */
   readonly staged?: { readonly id: number; readonly tables: MetadataFiles }
 }
@@ -56,7 +58,7 @@ export const damaged = (key: string): OperatingError =>
   new OperatingError(
     'corrupt',
     `Cannot use the Iceberg table: ${key} is missing or damaged; restore it, or rebuild the ` +
-      "table with 'stratalog topic rebuild-iceberg TOPIC'",
+      "table with 'stratalog topic rebuild-iceberg TOPIC --accept-loss'",
   )
 
 /** Decodes a head. Throws `corrupt`, or `refused` for a newer format. */

@@ -39,6 +39,8 @@ const UPLOAD_MS_MAX = 3_600_000
 const METADATA = 'metadata.json'
 /** Readers need only the newest metadata file, and each holds all snapshots. */
 const METADATA_FILES_MAX = 100
+/** The most sequence numbers that one commit takes. */
+const STEPS_MAX = 2
 const NAME = /\/iceberg\/(\w+)\/(?:data|metadata)\/(\d+)-([0-9a-f]+)-[0-9a-f]+\.[\w.]+$/
 
 const encoder = new TextEncoder()
@@ -57,10 +59,10 @@ export type Tables = Readonly<Record<TableName, Table>>
 /** The tables that readers see, or those of a rebuild. */
 export type Side = 'tables' | 'staged'
 
-/** The `iceberg.rebuild.id` of a topic, and whether the cluster still waits for that rebuild. */
+/** The `iceberg.rebuild.id` of a topic, and whether that rebuild is pending and may lose rows. */
 export interface RebuildRequest {
   readonly id: number
-  readonly isPending: boolean
+  readonly mayLose: boolean
 }
 
 /** What a commit changes. `staged` is null to end a rebuild. */
@@ -98,8 +100,6 @@ export class TableWriter {
   /** The metadata keys that this writer has put into the version hints, and the hints' tokens. */
   readonly #hinted: Partial<Record<TableName, { key: string; token: ObjectToken }>> = {}
   #sweptState = ''
-  /** The longest commit. Readers see a snapshot up to that much later than its timestamp. */
-  #slowestMs = 0
 
   private constructor(deps: WriterDeps) {
     this.#deps = deps
@@ -109,7 +109,7 @@ export class TableWriter {
 
   /**
    * Reads the tables, or creates them. Metadata holds URLs, so a moved bucket gets a copy.
-   * Throws `corrupt` for damaged tables, unless a rebuild is pending.
+   * Throws `corrupt` for damaged tables, unless a rebuild may lose them.
    */
   static async open(deps: WriterDeps, rebuild?: RebuildRequest): Promise<TableWriter> {
     let found: TableWriter | null
@@ -117,7 +117,7 @@ export class TableWriter {
       found = await TableWriter.find(deps)
     } catch (error) {
       unlessCorrupt(error)
-      if (rebuild?.isPending !== true) throw error
+      if (rebuild?.mayLose !== true) throw error
       return TableWriter.#salvage(deps)
     }
     // Older releases ignore the host of an Azure store.
@@ -125,16 +125,16 @@ export class TableWriter {
     const location = found?.tables.topics.metadata.location
     const isAt = (store: Pick<ObjectStore, 'traits'>): boolean =>
       location === `${engineUrl(store)}/${icebergPrefix(deps.topicId)}topics`
-    if (found !== null && stores.some(isAt)) return found
+    if (found !== null && !found.#head.isCopy && stores.some(isAt)) return found
     const writer = new TableWriter(deps)
     writer.#token = found && found.#token
-    await writer.#begin(deps.store, rebuild?.id ?? 0, rebuild?.isPending === true)
+    await writer.#begin(deps.store, rebuild?.id ?? 0, rebuild?.mayLose === true)
     return writer
   }
 
-  /** Copies the tables of another store into one that has none. Damage throws `corrupt`. */
-  static copy(from: ObjectStore, deps: WriterDeps, rebuilt: number): Promise<void> {
-    return new TableWriter(deps).#begin(from, rebuilt, false)
+  /** Copies the tables of another store into one that has none. It throws as `open` does. */
+  static copy(from: ObjectStore, deps: WriterDeps, { id, mayLose }: RebuildRequest): Promise<void> {
+    return new TableWriter(deps).#begin(from, id, mayLose)
   }
 
   /** Publishes new tables with the rows of `from`. With `rebuilds`, damaged ones give none. */
@@ -184,7 +184,10 @@ export class TableWriter {
     const decode = (): Head => decodeHead(key, found.bytes)
     const head = await Promise.resolve().then(decode).catch(unlessCorrupt)
     writer.isBroken = true
-    await writer.#adopt(head ?? { ...writer.#head, tables: writer.#lostFiles }, found.token)
+    await writer.#adopt(
+      head && !head.isCopy ? head : { ...writer.#head, tables: writer.#lostFiles },
+      found.token,
+    )
     return writer
   }
 
@@ -245,15 +248,14 @@ export class TableWriter {
   async commit(changes: Partial<Record<TableName, Change>>, side: Side = 'tables'): Promise<void> {
     const tables = { ...must(this[side], 'A rebuild has begun') }
     assert(side === 'staged' || !this.isBroken, 'Only a rebuild changes broken tables')
-    const startMs = this.#deps.clock.wallMs()
     let steps = 1
     for (const name of TABLES) {
       const change = changes[name]
       if (change === undefined) continue
       let table = await tables[name].next(change, this.#draft(tables[name]))
-      if (side === 'staged') table = table.with(withoutExpired(table.metadata, Infinity, 0))
+      if (side === 'staged') table = table.with(withoutExpired(table.metadata, Infinity))
       else if (change.operation !== 'append') {
-        steps = 2
+        steps = STEPS_MAX
         table = await table.next({ operation: 'append', added: [] }, this.#draft(table, steps))
       }
       const last = table.metadata.snapshots.at(-1)?.summary['operation']
@@ -262,7 +264,6 @@ export class TableWriter {
     }
     const id = this.#head.staged?.id ?? 0
     await this.#publish(side === 'staged' ? { staged: { id, tables } } : { tables, steps })
-    this.#slowestMs = Math.max(this.#slowestMs, this.#deps.clock.wallMs() - startMs)
   }
 
   /** Begins a rebuild with empty tables, unless this one has begun. */
@@ -298,12 +299,17 @@ export class TableWriter {
     this.isBroken = false
   }
 
-  /** Removes the snapshots that were replaced before `beforeMs`, or up to `version`. */
+  /**
+   * Removes the snapshots that were replaced before `beforeMs`, or up to `version`. A commit may
+   * end long after its timestamp, so that only proves the age of the commits before it.
+   */
   async expire(beforeMs: number, version = 0): Promise<void> {
     const tables = { ...this.tables }
-    const stampedMs = beforeMs - this.#slowestMs
+    const proven = TABLES.flatMap((name) => readableOf(tables[name].metadata))
+      .filter((snapshot) => snapshot['timestamp-ms'] < beforeMs)
+      .reduce((last, snapshot) => Math.max(last, snapshot['sequence-number'] - STEPS_MAX), version)
     for (const name of TABLES) {
-      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, stampedMs, version))
+      tables[name] = tables[name].with(withoutExpired(tables[name].metadata, proven))
     }
     if (TABLES.some((name) => tables[name] !== this.tables[name])) await this.#publish({ tables })
   }
@@ -421,6 +427,7 @@ export class TableWriter {
       madeMs,
       rebuilt: next.rebuilt ?? this.rebuilt,
       tables: await filesOf(tables, this.tables, files),
+      ...(this.#head.isCopy && { isCopy: true }),
       ...(kept && { staged: kept }),
     }
     await this.#deps.confirm()

@@ -69,7 +69,10 @@ export const table: Handler = async (context, { upstream, archive, clock }) => {
   }
   if (archive === undefined) return missing(context, 'Table', 'This gateway has no store.')
   const [found] = await search(clock, archive.bucket.replicas, {
-    ask: (replica) => readCommitted(storeFor(archive.bucket, replica, call), topic.id, [name]),
+    async ask(replica) {
+      const own = await readCommitted(storeFor(archive.bucket, replica, call), topic.id, [name])
+      return own?.head.isCopy ? null : own
+    },
   })
   const text = found?.texts[0]
   if (found === undefined || text === undefined) {

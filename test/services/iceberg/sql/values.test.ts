@@ -455,6 +455,19 @@ test('a rebuild that would lose a row stops, and --accept-loss ends it', async (
   expect(await cli('rebuild-iceberg', topic)).toMatchObject({ code: 0 })
 })
 
+test('naming a split column changes no other value of a table', async () => {
+  const topic = await topicOf([], ICEBERG)
+  for (const [at, items] of ['int', 'double'].entries()) {
+    const xs = { name: 'xs', type: { type: 'array', items } }
+    const fields = [xs, { name: 'fee', type: 'int', default: at }]
+    await register(http, `${topic}-value`, { ...record({}), fields })
+    await send(http, `/v1/topics/${topic}/records`, [{ value: { xs: [1] } }])
+    await fromTable(`SELECT sum(fee) AS x FROM ${topic}`).toMatchObject({ out: `{"x":${at}}\n` })
+  }
+  const sql = `SELECT sum(fee) AS x, count(xs) AS n FROM ${topic}`
+  expect((await query(sql, 'ndjson', ['--store', store, ...brokers()])).out).toBe('{"x":1,"n":2}\n')
+})
+
 test('a query of a namespace of the catalog says what to read instead', async () => {
   const topic = await column('1')
   expect((await query(`FROM dead_letters.${topic}`)).err).toContain(

@@ -1,7 +1,11 @@
 // Gives a query one column for each field. The view joins columns of primitive types. After other
 // changes the records are converted again, from the columns that a rebuild starts with. If the log
-// lacks any of the rows, the view joins what it can.
+// lacks any of the rows, or gives them other values, the view joins what it can.
+import { readFile } from 'node:fs/promises'
+import { must } from '../../../../base/assert.ts'
 import type { Columns } from '../../core/format/columns.ts'
+import { differences, type Digested } from '../../core/lasting.ts'
+import { addDigest, digest, type Digest } from '../../core/parquet/digest.ts'
 import { isSuspect } from '../../core/rows/history.ts'
 import {
   columnsForRebuild,
@@ -12,6 +16,7 @@ import {
 } from '../../core/rows/review.ts'
 import type { LocalFile, Sources, Start, TopicFiles } from './files.ts'
 import type { Logs } from './logs.ts'
+import type { Needs } from './view.ts'
 
 /** Joined structs can show further splits inside them. */
 const ROUNDS_MAX = 3
@@ -44,7 +49,7 @@ export const unreadRenames = ({ unread }: TopicFiles, fields: readonly string[] 
  */
 export async function gatherJoined(
   sources: Sources,
-  fields: readonly string[] | null,
+  { fields, times }: Pick<Needs, 'fields' | 'times'>,
   gather: (sources: Sources, first?: Start) => Promise<TopicFiles>,
   count: (files: readonly LocalFile[]) => Promise<number>,
 ): Promise<TopicFiles> {
@@ -54,6 +59,14 @@ export async function gatherJoined(
     return { ...found, to: (ends[partition] ??= found.to) }
   }
   const pinned = { ...sources, logs: { ...sources.logs, range } }
+  const digested = async ({ columns, files }: TopicFiles): Promise<Digested> => {
+    const sums: Digest = new Map()
+    for (const { path } of files) {
+      const found = digest({ kind: 'digest', times }, [await readFile(path)], sources.tools)
+      addDigest(sums, must(found, 'Only a checksum refuses a file'))
+    }
+    return { columns, sums }
+  }
   let files = await gather(pinned)
   for (let round = 0; round < ROUNDS_MAX && fields?.length !== 0; round++) {
     const { columns, takesText } = files
@@ -70,6 +83,8 @@ export async function gatherJoined(
       gained !== (await count(files.deadLetters)) - (await count(again.deadLetters))
     )
       break
+    const found = sources.store && differences(await digested(files), await digested(again))
+    if (found !== null && found.changed.length > 0) break
     files = again
   }
   return files

@@ -167,12 +167,10 @@ export function withSnapshot(before: Metadata, snapshot: Snapshot, columns: Colu
   }
 }
 
-/** Drops the snapshots that were replaced before `beforeMs` or up to a sequence number. */
-export function withoutExpired(metadata: Metadata, beforeMs: number, sequence: number): Metadata {
+/** Drops the snapshots that were replaced up to a sequence number. */
+export function withoutExpired(metadata: Metadata, sequence: number): Metadata {
   const readable = readableOf(metadata)
-  const first = readable.findLastIndex(
-    (snapshot) => snapshot['timestamp-ms'] < beforeMs || snapshot['sequence-number'] <= sequence,
-  )
+  const first = readable.findLastIndex((snapshot) => snapshot['sequence-number'] <= sequence)
   if (first <= 0) return trimmed(metadata)
   const snapshots = metadata.snapshots.slice(first - readable.length)
   return trimmed(holding({ ...metadata, snapshots }, readable.slice(first, -snapshots.length)))
