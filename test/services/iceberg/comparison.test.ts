@@ -12,13 +12,12 @@ test('A comparison goes on where a failure has interrupted it', () =>
     await lake.add(Buffer.from('a'))
     let digests = 0
     const { run } = { ...inProcessJobs }
-    const spy = vi
-      .spyOn(inProcessJobs, 'run')
-      .mockImplementation((job: Job, views) =>
-        job.kind === 'digest' && ++digests % 2 === 0
-          ? Promise.reject(new OperatingError('retry', 'The thread has ended'))
-          : (run(job as never, views) as never),
-      )
+    const spy = vi.spyOn(inProcessJobs, 'run')
+    spy.mockImplementation((job: Job, views) =>
+      job.kind === 'digest' && ++digests % 2 === 0
+        ? Promise.reject(new OperatingError('retry', 'The thread has ended'))
+        : (run(job as never, views) as never),
+    )
     onTestFinished(() => spy.mockRestore())
     const ended = await lake.rebuild()
     await ended()

@@ -251,10 +251,11 @@ test('Plain JSON gets no default of a later field, at any depth', () =>
       { type: 'record', name: 'In', fields: [{ name: 'a', type: 'int' }, ...more] },
     ]
     await lake.register(avro(['n', inner()]))
-    await lake.add(...['{"n":{"a":1}}', '{"n":null}'].map((text) => Buffer.from(text)))
+    await lake.add(Buffer.from('{"n":{"a":1}}'))
+    const before = await lake.rows()
     const longer = inner({ name: 'b', type: 'int', default: 5 })
     await lake.register(avro(['n', longer]))
     expect(await verdictOf(lake)).toBeNull()
     await lake.register(avro(['n', longer], ['unit', 'string', { default: 'EUR' }]))
-    expect(await verdictOf(lake)).toBeNull()
+    expect([await verdictOf(lake), await lake.rows()]).toEqual([null, before])
   }))
