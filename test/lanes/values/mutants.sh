@@ -19,7 +19,7 @@ mutant 'a second context claims an id' schemas/core/registry/resolve \
 mutant 'the default context gets every id' schemas/core/registry/resolve \
   "const [own = ''] = claims" "const own = ''; claims.length = 0" --chains 300
 mutant 'a withdrawn version renames' iceberg/core/rows/history \
-  'versions.filter(isWithdrawn)' 'versions.slice(0, 0)' --chains 50 --seed 12
+  'gone.map(([id]) => id)' '' --chains 50 --seed 12
 mutant 'an unused version renames' iceberg/core/rows/history \
   'used.has(id) ||' 'true ||' --chains 750
 lane_end

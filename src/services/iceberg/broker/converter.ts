@@ -12,8 +12,9 @@ import { FIRST_COLUMNS, type Columns } from '../core/format/columns.ts'
 import { REQUESTS_MAX } from '../core/reader.ts'
 import { audited, idsToAudit } from '../core/rows/audit.ts'
 import type { Converted } from '../core/rows/convert.ts'
-import { historyFor, purgedIds, usedIds, withWithdrawn } from '../core/rows/history.ts'
+import { historyFor } from '../core/rows/history.ts'
 import { Subjects, VERSIONS, lastVersions, lengthOf, type Version } from '../core/rows/versions.ts'
+import { idsToVouch, vouched } from '../core/rows/vouch.ts'
 import type { IcebergDeps } from './context.ts'
 import type { Read } from './records.ts'
 
@@ -31,8 +32,8 @@ export class Converter {
   #hasPlainJson = false
   /** Names the registry, its revision and the context for which the rest was fetched. */
   #state = ''
-  /** The state and the ids of the last review. */
-  #reviewed = ''
+  /** The ids that were looked up for `vouched` in that state. */
+  readonly #checked = new Set<number>()
 
   constructor(deps: IcebergDeps, topicName: string) {
     this.#deps = deps
@@ -61,10 +62,13 @@ export class Converter {
       return ports.icebergJobs.run({ ...job, ...history, listsRefusals, versions, origins }, views)
     }
     try {
-      const first = await run()
-      if (first.wanted.length === 0) return first
-      await this.#fetch(first.wanted)
-      return await run()
+      let converted = await run()
+      if (converted.wanted.length > 0) {
+        await this.#fetch(converted.wanted)
+        converted = await run()
+      }
+      if (this.#state === '' || this.#registry !== 'own') return converted
+      return { ...converted, columns: await this.#vouched(converted.columns) }
     } finally {
       // An unknown id may be imported later.
       for (const [key, source] of this.#schemas) if (source === null) this.#schemas.delete(key)
@@ -74,25 +78,29 @@ export class Converter {
   /** Returns the columns, or others if the registry shows that their rows may be wrong. */
   async review(columns: Columns): Promise<Columns> {
     const audit = idsToAudit(columns)
-    const ids = audit ?? usedIds(columns)
-    if (this.#registry !== 'own' || (audit === null && ids.length === 0)) return columns
+    if (this.#registry !== 'own' || (!audit && idsToVouch(columns).length === 0)) return columns
     await this.#refresh()
-    const state = `${this.#state} ${ids.join()}`
+    const sources = await this.#check(audit ?? [])
+    const next = await this.#vouched(columns)
+    return audit ? audited(next, this.#subjects, sources) : next
+  }
+
+  async #vouched(columns: Columns): Promise<Columns> {
+    const isNew = (id: number): boolean => !this.#checked.has(id) && !this.#subjects.found.has(id)
+    await this.#check(idsToVouch(columns).filter(isNew))
+    return vouched(columns, this.#subjects)
+  }
+
+  /** Adds the subjects of these ids, and returns their schemas. */
+  async #check(ids: readonly number[]): Promise<SchemaSource[]> {
     const sources: SchemaSource[] = []
-    await forEachConcurrent(
-      state === this.#reviewed && !audit ? [] : ids,
-      REQUESTS_MAX,
-      async (id) => {
-        const source = await this.#deps.schemas.byId(id, this.#prefix || this.#topic)
-        if (source !== null) sources.push(source)
-      },
-    )
+    await forEachConcurrent(ids, REQUESTS_MAX, async (id) => {
+      const source = await this.#deps.schemas.byId(id, this.#prefix || this.#topic)
+      if (source !== null) sources.push(source)
+    })
     await this.#addSubjects(sources)
-    this.#reviewed = state
-    const { withdrawn } = historyFor(this.#subjects, columns, [])
-    const versions = this.#subjects.all.flat()
-    if (audit !== null) return audited(columns, { versions, withdrawn }, sources)
-    return withWithdrawn(columns, [...withdrawn, ...purgedIds(columns, versions)])
+    for (const id of ids) this.#checked.add(id)
+    return sources
   }
 
   /** Another registry may own the topic of schemas. Waiting for it would stall the table. */
@@ -125,6 +133,7 @@ export class Converter {
     if (state === this.#state) return
     this.#subjects = new Subjects(this.#topic, await this.#versionsOf(this.#subject))
     this.#forget()
+    this.#checked.clear()
     this.#state = state
   }
 

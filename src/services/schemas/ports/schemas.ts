@@ -3,6 +3,7 @@
 //
 // Implemented by declaration.ts. Both ports throw an OperatingError of kind `retry`
 // while no broker can serve the registry. `Schemas` checks no rights.
+import type { Ancestor, Standing } from './lineage.ts'
 
 /** The schema languages, by Confluent's names. */
 export const SCHEMA_TYPES = ['AVRO', 'JSON', 'PROTOBUF'] as const
@@ -21,8 +22,10 @@ export interface SchemaSource {
   readonly text: string
   /** All direct and indirect references. Each comes after those that it needs. */
   readonly references: readonly NamedText[]
-  /** If it was found by id for a topic: a subject that has it, if possible one of the topic's. */
+  /** If it was found for a topic: a subject that has had it, if possible one of the topic's. */
   readonly owner?: string | undefined
+  /** If it was found for a topic: its standing for that topic. */
+  readonly standing?: Standing | undefined
   /** Set if it was found by id for a topic, and a writer could have meant another context. */
   readonly isContested?: boolean | undefined
   /** Set if it was found by id for a topic whose subjects have not had that id. */
@@ -46,8 +49,8 @@ export interface SubjectVersion extends RegisteredSchema {
   readonly subject: string
   readonly version: number
   readonly isDeleted?: boolean
-  /** The latest version at its registration, or 0. Null for an import. Old versions lack it. */
-  readonly follows?: number | null | undefined
+  /** The history of the subject. Only a request for the latest version with `deleted` gets it. */
+  readonly lineage?: readonly Ancestor[] | undefined
 }
 
 /** The subject of a version, and whether the version is soft-deleted. */

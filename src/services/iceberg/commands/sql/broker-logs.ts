@@ -1,9 +1,11 @@
 // Reads the records of a query through the brokers. A query of a bucket alone does not load this
 // file, which saves it the time for Kafka's protocol.
 import { ErrorCode } from '../../../../base/error-codes.ts'
+import { KafkaError } from '../../../../base/errors.ts'
 import type { Client } from '../../../../cli/client/client.ts'
 import { fetchRecords } from '../../../../cli/client/fetcher.ts'
 import { resolvePosition } from '../../../../cli/client/offsets.ts'
+import { topicSettings } from '../../../../cli/client/topics.ts'
 import type { Position } from '../../../../cli/values.ts'
 import type { RecordTools } from '../../../../record/section.ts'
 import type { Logs } from './logs.ts'
@@ -14,6 +16,14 @@ export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
     const [found] = (await client.metadata([name])).topics
     if (found === undefined || found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return null
     return { id: found.topicId, name, partitions: (await client.layout(name)).leaders.length }
+  },
+  async hasTable({ name }) {
+    const settings = await topicSettings(client, name).catch((error: unknown) => {
+      const code = error instanceof KafkaError && error.code
+      if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
+      throw error
+    })
+    return settings.some((one) => one.name === 'iceberg.enable' && /true/i.test(one.value ?? ''))
   },
   async range({ name: topic }, partition, fromMs) {
     const offsetOf = (position: Position): Promise<number> =>

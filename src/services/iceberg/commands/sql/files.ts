@@ -24,6 +24,7 @@ import { membersOf } from '../../core/rows/source.ts'
 import { historyFor, idOf, type Lineage } from '../../core/rows/history.ts'
 import { withAllVersions } from '../../core/rows/unread.ts'
 import { Subjects, VERSIONS, lastVersions, type Version } from '../../core/rows/versions.ts'
+import { idsToVouch, vouched, withLinks } from '../../core/rows/vouch.ts'
 import type { Logs, Piece, Registry, Topic } from './logs.ts'
 import type { Times } from './statement.ts'
 
@@ -66,6 +67,8 @@ export interface Start {
 export interface TopicFiles extends Start {
   /** The versions that would rename fields if skipped records had them. */
   readonly unread: readonly Renaming[]
+  /** Says what could not be read. Each note is a clause. */
+  readonly notes: readonly string[]
   readonly files: readonly LocalFile[]
   /** The records that do not fit the columns. */
   readonly deadLetters: readonly LocalFile[]
@@ -81,12 +84,14 @@ class Gatherer implements TopicFiles {
   /** Without a table, no schema changes the answers about plain JSON. */
   takesText = true
   unread: readonly Renaming[] = []
+  readonly notes: string[] = []
   readonly files: LocalFile[] = []
   readonly deadLetters: LocalFile[] = []
   readonly #sources: Sources
   readonly #name: string
   readonly #schemas = new Map<SchemaKey, SchemaSource | null>()
   readonly #codecs = new Map<SchemaSource, Codecs>()
+  readonly #forbidden = new Set<string>()
   #subjects: Subjects | undefined
   /** Set once plain JSON has wanted them. */
   #versions: readonly Version[] | undefined
@@ -106,19 +111,17 @@ class Gatherer implements TopicFiles {
     return { path, schemaId: origin.schemaId }
   }
 
-  /** DuckDB reads a directory in place, and then only the columns that it needs. */
+  /** DuckDB reads a directory in place. It verifies no checksum. */
   async take(store: ObjectStore, files: TableContents['files'], into: LocalFile[]): Promise<void> {
     const { tools, onRead } = this.#sources
     await forEachConcurrent(files, REQUESTS_MAX, async (file) => {
+      const bytes = (await store.get(file.key))?.bytes
+      if (bytes === undefined || tools.crypto.crc32c(bytes) !== file.origin.crc32c)
+        throw damaged(file.key)
       if (store.traits.kind === 'file') {
         const path = join(fileURLToPath(store.traits.url), file.key)
         into.push({ path, schemaId: file.origin.schemaId })
-      } else {
-        const bytes = (await store.get(file.key))?.bytes
-        if (bytes === undefined || tools.crypto.crc32c(bytes) !== file.origin.crc32c)
-          throw damaged(file.key)
-        into.push(await this.#save(file, bytes))
-      }
+      } else into.push(await this.#save(file, bytes))
       onRead(file.rows, file.bytes)
     })
   }
@@ -156,12 +159,23 @@ class Gatherer implements TopicFiles {
       lastVersions((at) => registry.version(subject, at, true)).catch((error: unknown) => {
         // Records with ids can do without a subject that is forbidden.
         if (key === VERSIONS || (error as { status?: number }).status !== 403) throw error
+        this.#forbidden.add(subject)
         return []
       })
     const own = `${this.#name}-value`
     if (key === VERSIONS) this.#versions = await load(own)
     this.#subjects ??= new Subjects(this.#name, this.#versions ?? (await load(own)))
     await this.#subjects.add([this.#schemas.get(key) ?? null], load)
+  }
+
+  /** Checks the names of the fields. If no record was decoded, the table's writer has done so. */
+  async vouch(): Promise<void> {
+    if (this.#subjects === undefined) return
+    const ids = idsToVouch(this.columns)
+    for (const id of ids) if (!this.#subjects.found.has(id)) await this.#fetch(id)
+    this.columns = vouched(this.columns, this.#subjects)
+    for (const subject of ids.length > 0 ? this.#forbidden : [])
+      this.notes.push(`renames cannot be checked without the right to read the subject ${subject}`)
   }
 
   /** Adds the columns of the topic's latest schema, if it has one. */
@@ -182,15 +196,20 @@ class Gatherer implements TopicFiles {
 
   /** Returns the columns with the fields of unread versions, and those of them that rename. */
   async withVersions(): Promise<[Columns, Renaming[]]> {
-    const { ranks, withdrawn } = this.#lineage
-    const versions = (this.#subjects?.named ?? []).flatMap((all) =>
+    const subjects = this.#subjects
+    if (subjects === undefined) return [this.columns, []]
+    const { ranks, ownRanks, withdrawn } = this.#lineage
+    const versions = subjects.named.flatMap((all) =>
       all.filter(({ id = 0, version }) => version <= (all[0]?.version ?? 0) && !withdrawn.has(id)),
     )
     if (versions.length === 0) return [this.columns, []]
     const used = new Set(Array.from(this.#schemas.values(), idOf))
-    const history = { versions, ranks, compile: await this.#compiler() }
+    const history = { versions, ranks, ownRanks, compile: await this.#compiler() }
     const [columns, skipped] = withAllVersions(history, this.columns)
-    return [columns, [...skipped].filter(([{ id = 0 }]) => !used.has(id))]
+    return [
+      withLinks(columns, this.columns, subjects),
+      [...skipped].filter(([{ id = 0 }]) => !used.has(id)),
+    ]
   }
 
   async #compiler(): Promise<ConvertTools['compile']> {
@@ -264,6 +283,8 @@ export async function gatherFiles(
       gatherer.deadLetters,
     )
   }
+  if (store !== null && tables === null && (await logs.hasTable(topic)))
+    gatherer.notes.push('this store lacks its Iceberg table, which can have more rows than the log')
   const read = async (
     fromMs: number | null,
     countMax: number,
@@ -287,11 +308,13 @@ export async function gatherFiles(
   // Columns are found in rows. The query's own condition removes these again.
   if (times !== null && gatherer.files.length === 0)
     await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+  if (usesFields) await gatherer.vouch()
   // A table has seen all its records, and its readers must find the same names here.
   if (usesFields && tables === null) {
     let [columns, renaming] = await gatherer.withVersions()
     if (times !== null && renaming.length > 0) {
       await read(null, SAMPLE_RECORDS, (ms) => !isSelected(ms))
+      await gatherer.vouch()
       ;[columns, renaming] = await gatherer.withVersions()
       // The table that a second gathering starts from has seen them all.
       if (first === undefined) gatherer.unread = renaming

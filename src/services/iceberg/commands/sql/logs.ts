@@ -3,6 +3,7 @@
 import { ArchiveUpstream } from '../../../../../edge/bucket/archive-upstream.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { OpenTools } from '../../../../cli/commands/tier/archives.ts'
+import { icebergMark } from '../../../../cluster/iceberg-rules.ts'
 import { originsOf } from '../../../../cluster/links/writers.ts'
 import { decodeSnapshot } from '../../../../cluster/snapshot.ts'
 import { SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
@@ -11,6 +12,7 @@ import { batchLength, isControl } from '../../../../record/header.ts'
 import { readBatch, type BatchRecord } from '../../../../record/reader.ts'
 import { newestSnapshot } from '../../../../tier/bucket/snapshot.ts'
 import type { SchemaKey } from '../../../schemas/core/codec/framing.ts'
+import { descentOf, lineageOf } from '../../../schemas/core/registry/lineage.ts'
 import { resolveId, type IdReader } from '../../../schemas/core/registry/resolve.ts'
 import type { State, Stored } from '../../../schemas/core/registry/state.ts'
 import { qualified, subjectsOf, topicOf, topicPrefix } from '../../../schemas/ports/contexts.ts'
@@ -45,6 +47,8 @@ export interface Logs {
   readonly isArchive?: true
   /** Returns null if there is no such topic. */
   topic(name: string): Promise<Topic | null>
+  /** Whether the topic is known to have an Iceberg table in some store. */
+  hasTable(topic: Topic): Promise<boolean>
   /** Returns the offsets from the first record at or after `fromMs`, if given, to the end. */
   range(topic: Topic, partition: number, fromMs: number | null): Promise<Range>
   read(topic: Topic, ranges: readonly Range[]): AsyncIterable<Piece>
@@ -66,6 +70,7 @@ const CALL_MS = 60_000
 /** Reads the archive in a bucket. */
 export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
   const archive = new ArchiveUpstream({ ...tools, cache: null })
+  const image = imageOf(tools)
   const call = () => ({ signal, deadlineMs: tools.clock.monotonicMs() + CALL_MS })
   const source = { ...tools, decompressedMax: DECOMPRESSED_BYTES_MAX }
   function* recordsOf(parts: readonly Uint8Array[], { from, to }: Omit<Range, 'partition'>) {
@@ -80,6 +85,7 @@ export function archiveLogs(tools: OpenTools, signal: AbortSignal): Logs {
   return {
     isArchive: true,
     topic: (name) => archive.topic(name, call()),
+    hasTable: async ({ id }) => (await image())?.property(icebergMark(id)) !== undefined,
     async range({ name: topic }, partition, fromMs) {
       const { start, end } = await archive.bounds({ topic, partition }, call())
       const from =
@@ -109,6 +115,12 @@ function once<T>(load: () => Promise<T>): () => Promise<T> {
   return () => (loading ??= load())
 }
 
+const imageOf = ({ crypto, store }: Pick<OpenTools, 'crypto' | 'store'>) =>
+  once(async () => {
+    const snapshot = await newestSnapshot(store, crypto, () => undefined)
+    return snapshot && decodeSnapshot(snapshot.metadata)
+  })
+
 /** Looks up schemas in the archived topic of the registry, with the settings of the snapshot. */
 export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Registry {
   const state = once(async (): Promise<State> => {
@@ -120,10 +132,7 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
     }
     return replayed
   })
-  const image = once(async () => {
-    const snapshot = await newestSnapshot(store, crypto, () => undefined)
-    return snapshot && decodeSnapshot(snapshot.metadata)
-  })
+  const image = imageOf({ crypto, store })
   const readerOf = async (topic: string): Promise<IdReader> => {
     const configs = (await image())?.topicByName(topic)?.configs
     const { schemaContext } = schemaContextOf((name) => configs?.get(name) ?? 'default')
@@ -139,12 +148,14 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
     origins: (topic) => image().then((found) => found && originsOf(found, topic)),
     async source(key, topic) {
       const reader = await readerOf(topic)
-      const { stored, refusal, isContested, owner } =
-        typeof key === 'number'
-          ? resolveId(await state(), reader, key)
-          : { stored: (await state()).byGuid(reader.context ?? '', key)[0] }
+      const known = await state()
+      const { stored, refusal, isContested } =
+        typeof key === 'number' ? resolveId(known, reader, key) : {}
       if (refusal !== undefined) return { ...NO_SOURCE, refusal }
-      return stored ? { ...(await sourceOf(stored)), isContested, owner } : null
+      const all =
+        typeof key === 'number' ? [stored ?? []].flat() : known.byGuid(reader.context ?? '', key)
+      if (all[0] === undefined) return null
+      return { ...(await sourceOf(all[0])), isContested, ...descentOf(known, reader.subjects, all) }
     },
     async version(subject, version, deleted = false) {
       const { context } = await readerOf(topicOf(subject) ?? '')
@@ -156,7 +167,7 @@ export function archivedSchemas(logs: Logs, { crypto, store }: OpenTools): Regis
         ...(await sourceOf(found.stored)),
         version: found.version,
         isDeleted: found.isDeleted,
-        follows: found.follows,
+        lineage: version === undefined ? lineageOf(await state(), found.subject) : undefined,
       }
     },
   }

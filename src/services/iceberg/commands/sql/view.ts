@@ -166,7 +166,7 @@ export async function createView(
   topic: TopicFiles,
   { fields: names, times, usesErrors }: Needs,
 ): Promise<string[]> {
-  const notes: string[] = []
+  const notes = [...new Set(topic.notes)]
   const { rows: stored, hasText, hasErrors } = await allRows(engine, topic, times, notes)
   const wanted = names && new Set(names.map((each) => each.toLowerCase()))
   const isWanted = (field: string): boolean => wanted?.has(field.toLowerCase()) !== false
@@ -190,6 +190,14 @@ export async function createView(
       ? await bestOf(engine, found.rows, form)
       : { ...form(PLAIN), misses: 0 }
     columns.push(`${sql} AS ${identifier(field.name)}`)
+    if (field.found.length > 1 && isWanted(field.name)) {
+      const present = field.found.map((one) => `((${one.sql}) IS NOT NULL)::INT`).join(' + ')
+      const [[count] = []] = await engine.rows(
+        `SELECT count(*) FROM (${found.rows}) WHERE ${present} > 1`,
+      )
+      const where = `in ${records(Number(count))} of plain JSON, and only one counts`
+      if (Number(count) > 0) notes.push(`${field.name} has several of its names ${where}`)
+    }
     const parts = field.parts.filter((part) => misses > 0 || wanted?.has(part.toLowerCase()))
     columns.push(...parts.map(identifier))
     if (misses === 0) continue

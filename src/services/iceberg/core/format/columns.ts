@@ -67,6 +67,12 @@ export interface FieldColumn {
   readonly isOld?: true
 }
 
+/**
+ * An Avro alias with the lowest and the highest rank of the schemas that have had it, or 0. In
+ * Protobuf `from` and `to` are equal, and the schemas have given the number that name.
+ */
+export type Proof = readonly [from: string, to: string, low: number, high: number]
+
 /** A field through all its names and types. See rows/identity.ts. */
 export interface Identity {
   readonly name: string
@@ -89,6 +95,10 @@ export interface Identity {
   readonly isStranded?: true
   /** Set if it may have values of a later field with its former name, for the same reason. */
   readonly isMixed?: true
+  /** The schemas on which its renames rest. Read it with `proofsOf`. */
+  readonly proofs?: readonly Proof[]
+  /** The predicate of a warning about its name. See rows/vouch.ts. */
+  readonly doubt?: string | undefined
 }
 
 /** A schema and the state that its next change needs. */

@@ -4,7 +4,8 @@
 //
 // A snapshot can leave the line before it expires. Queries may still read it, so it is then held:
 // engines no longer see it, but sweeps spare its objects.
-import { RULES, TIMESTAMP_ID, stateOf, stateText, type Columns, type Schema } from './columns.ts'
+import { AUDITED_RULES, RULES, TIMESTAMP_ID, stateOf, stateText } from './columns.ts'
+import type { Columns, Schema } from './columns.ts'
 
 /** The state of a table after one commit. */
 export interface Snapshot {
@@ -55,6 +56,8 @@ const FENCE = 'upgrade me '
 const ALIASES = 'stratalog.aliases'
 /** A writer with the first rules drops this property, which shows that it has been at work. */
 const RULES_VERSION = 'stratalog.rules'
+/** The snapshot for which that version holds. A writer with AUDITED_RULES leaves it behind. */
+const RULES_SNAPSHOT = 'stratalog.rules-snapshot'
 /** The property with the offsets below which a restore has removed rows that streams have had. */
 export const REPEATS = 'stratalog.repeat-offsets'
 const HELD = 'stratalog.held-snapshots'
@@ -81,12 +84,19 @@ export function emptyMetadata(uuid: string, location: string, columns: Columns):
   }
 }
 
+function rulesOf({ snapshots, properties }: Metadata): number {
+  const last = snapshots.at(-1)
+  if (last === undefined) return RULES
+  const isOwn = properties[RULES_SNAPSHOT] === String(last['snapshot-id'])
+  return Math.min(Number(properties[RULES_VERSION] ?? 1), isOwn ? Infinity : AUDITED_RULES)
+}
+
 /** Returns the current columns. */
 export const columnsOf = (metadata: Metadata): Columns => ({
   schema: metadata.schemas.at(-1) as Schema,
   lastId: metadata['last-column-id'],
   ...stateOf(metadata.properties[ALIASES] ?? '{}'),
-  rules: metadata.snapshots.length === 0 ? RULES : Number(metadata.properties[RULES_VERSION] ?? 1),
+  rules: rulesOf(metadata),
 })
 
 /** Returns each partition's first offset that the table lacks. A missing partition starts at 0. */
@@ -163,7 +173,11 @@ export function withSnapshot(before: Metadata, snapshot: Snapshot, columns: Colu
     'last-column-id': lastId,
     'current-schema-id': schema['schema-id'],
     schemas: [...metadata.schemas.filter(isOlder), schema],
-    properties: { ...metadata.properties, ...propertiesOf(columns) },
+    properties: {
+      ...metadata.properties,
+      ...propertiesOf(columns),
+      [RULES_SNAPSHOT]: String(snapshot['snapshot-id']),
+    },
   }
 }
 

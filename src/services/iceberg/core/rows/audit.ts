@@ -1,19 +1,12 @@
 // Finds the tables of commit 72061b47 that may have a wrong value. Their columns and the registry
-// show where that release had to guess. A writer does this once, before its first new row.
+// show where that release had to guess. A writer does this whenever that release has committed.
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import { AUDITED_RULES, RULES, type Columns, type Identity } from '../format/columns.ts'
-import {
-  idOf,
-  parsed,
-  textsOf,
-  withPerhaps,
-  withStale,
-  type Lineage,
-  type Reason,
-} from './history.ts'
-import { isNumbered } from './identity.ts'
+import { idOf, parsed, textsOf, withStale, type Reason } from './history.ts'
+import { isAvro, isNumbered } from './identity.ts'
 import { simpleName } from './source.ts'
-import { hasAliases, type Version } from './versions.ts'
+import type { Subjects } from './versions.ts'
+import { UNCONFIRMED } from './vouch.ts'
 
 const AUDITED_IDS_MAX = 100
 
@@ -34,12 +27,13 @@ function topNames({ type, text }: SchemaSource): string[] {
   })
 }
 
-/** Returns the columns under the present rules. `sources` are the schemas of `idsToAudit`. */
+/** Puts the result of `vouched` under today's rules. `sources` are the schemas of `idsToAudit`. */
 export function audited(
   columns: Columns,
-  { versions, withdrawn }: Pick<Lineage, 'withdrawn'> & { readonly versions: readonly Version[] },
+  subjects: Subjects,
   sources: readonly SchemaSource[],
 ): Columns {
+  const versions = subjects.all.flat()
   const structs = Object.values(columns.fields)
   const all = structs.flat().length === 0 ? [] : [...versions, ...sources]
   const isOwn = (source: SchemaSource): boolean => versions.some(({ id }) => id === idOf(source))
@@ -47,10 +41,17 @@ export function audited(
     const names = new Set(some.flatMap(topNames))
     return new Set([...names].map(simpleName)).size < names.size
   }
-  const lastId = Math.max(0, ...structs.flat().map((field) => field.lastId))
-  const findings: Record<Reason, boolean> = {
-    withdrawn: withdrawn.size > 0 && structs.flat().some(({ former }) => former.length > 0),
+  // That release gave a renamed field the values of a later one with its old name.
+  const hasLaterValues = ({ name, former, lastId }: Identity): boolean =>
+    former.length > 0 &&
+    all.some(
+      (one) =>
+        one.type === 'AVRO' && idOf(one) === lastId && !textsOf(one).join().includes(`"${name}"`),
+    )
+  const findings: Partial<Record<Reason, boolean>> = {
     names: structs.some((fields) => {
+      const avro = fields.filter(isAvro)
+      if (avro.some((one) => one.doubt?.endsWith(UNCONFIRMED) || hasLaterValues(one))) return true
       const former = fields.flatMap((field) => (isNumbered(field.owners[0]) ? [] : field.former))
       // The new name may rest on one version, which a later one has left behind.
       const isLone = (field: Identity): boolean =>
@@ -73,12 +74,11 @@ export function audited(
     context: sources.some(({ refusal, isContested }) => refusal !== undefined || isContested),
   }
   const reasons = (Object.keys(findings) as Reason[]).filter((reason) => findings[reason])
-  const applied = versions.filter((one) => hasAliases(one) && (one.id ?? 0) <= lastId)
   const names = [...new Set(sources.flatMap(topNames))]
   const named = (field: Identity): Identity => {
     const records = names.filter((name) => field.owners.includes(`avro:${simpleName(name)}`))
-    return records.length > 0 ? { ...field, records } : field
+    return records.length > 0 ? { records, ...field } : field
   }
   const fields = { ...columns.fields, 0: (columns.fields[0] ?? []).map(named) }
-  return withStale(withPerhaps({ ...columns, fields, rules: RULES }, applied.map(idOf)), reasons)
+  return withStale({ ...columns, fields, rules: RULES }, reasons)
 }

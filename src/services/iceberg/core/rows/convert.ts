@@ -31,13 +31,13 @@ import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS, HAS_TEXT, type Columns } from '../f
 import type { BuiltFile } from '../parquet/file.ts'
 import { DayFiles, isUtf8 } from './day-files.ts'
 import { Inexact, evolve, type Feed } from './evolve.ts'
-import { idOf, withUsed, withWithdrawn, withoutAliases, type Lineage } from './history.ts'
+import { idOf, withUsed, withoutAliases, type Lineage } from './history.ts'
 import { PlainJson } from './plain.ts'
 import { withDoubt, withTypeDoubt } from './review.ts'
 import { shredderOf, type Shredder } from './shred.ts'
 import { TEXT, membersOf } from './source.ts'
 import { withRenamesUpTo, type History } from './unread.ts'
-import { VERSIONS, hasAliases } from './versions.ts'
+import { VERSIONS } from './versions.ts'
 
 /** The output of one job before compression. Small batches can expand to far more. */
 const RAW_BYTES_MAX = 64 * MiB
@@ -160,9 +160,9 @@ class Rows {
   }
 
   #fit(shape: Shape, id: number, inexactId?: number): Feed {
-    const ranks = [...this.#history.ranks.values()]
-    const row = membersOf(shape, ranks.includes(id) ? ranks : [])
-    const renamed = withRenamesUpTo(this.#history, this.columns, row, id)
+    const { ownRanks } = this.#history
+    const row = membersOf(shape, ownRanks.includes(id) ? ownRanks : [])
+    const renamed = withRenamesUpTo(this.#history, this.columns, id)
     const { columns, feed } = evolve(renamed, row, id, inexactId)
     if (columns.schema !== this.columns.schema) {
       this.files.change(columns.schema)
@@ -183,19 +183,18 @@ class Conversion {
   readonly #tools: ConvertTools
   readonly #codecs = new Map<SchemaSource, Codecs | PayloadError>()
   readonly #plain: PlainJson
-  /** The ids of the versions with aliases that no row of this job has had. */
-  readonly #unmarked: Set<number>
+  /** The ids of this job's rows. */
+  readonly #used = new Set<number>()
   readonly #stepsEnd = stepsSpent() + STEPS_MAX
 
   constructor(job: ConvertJob, tools: ConvertTools) {
     this.#job = job
     this.#tools = tools
     this.#plain = new PlainJson(job.versions ?? [], (source) => this.#codecsOf(source).codec())
-    const { renames: versions = [], ranks = new Map<number, number>() } = job
-    const aliased = [...versions, ...(job.versions ?? []).filter(hasAliases)].map(idOf)
-    this.#unmarked = new Set(aliased.filter((id) => !job.withdrawn?.has(id)))
-    const history = { versions, ranks, compile: (source: SchemaSource) => this.#codecsOf(source) }
-    this.rows = new Rows(withWithdrawn(job.columns, job.withdrawn ?? new Set()), tools, history)
+    const { renames: versions = [], ranks = new Map<number, number>(), ownRanks = [] } = job
+    const compile = (source: SchemaSource): Codecs => this.#codecsOf(source)
+    const history = { versions, ranks, ownRanks, compile }
+    this.rows = new Rows(job.columns, tools, history)
     this.deadLetters = new Rows(DEAD_LETTER_COLUMNS, tools, history)
   }
 
@@ -247,15 +246,24 @@ class Conversion {
     const { codec, payloadView } = unframe(this.#codecsOf(source), value, framing)
     takeDoubt()
     const typed = codec.read(payloadView)
-    this.#add(partition, record, typed, typeof key === 'number' ? key : idOf(source))
+    this.#add(partition, record, typed, source, key)
     this.#doubt(codec.doubt)
   }
 
-  #add(partition: number, record: BatchRecord, { shape, value }: Typed, id: number): void {
+  #add(
+    partition: number,
+    record: BatchRecord,
+    { shape, value }: Typed,
+    source: SchemaSource,
+    key?: SchemaKey,
+  ): void {
+    const id = typeof key === 'number' ? key : idOf(source)
     const doubt = takeDoubt()
     this.rows.add(partition, record, shape, value, this.#job.ranks?.get(id) ?? id)
     this.#doubt(doubt)
-    if (this.#unmarked.delete(id)) this.rows.columns = withUsed(this.rows.columns, id)
+    if (this.#used.has(id)) return
+    this.#used.add(id)
+    this.rows.columns = withUsed(this.rows.columns, source, typeof key === 'string')
   }
 
   #doubt(doubt: Doubt | undefined): void {
@@ -267,7 +275,7 @@ class Conversion {
     if (this.wanted.size > 0) return
     takeDoubt()
     const [fit, doubts] = this.#plain.read(text)
-    this.#add(partition, record, fit, idOf(fit.source))
+    this.#add(partition, record, fit, fit.source)
     for (const path of doubts) this.rows.columns = withDoubt(this.rows.columns, path)
   }
 

@@ -20,6 +20,7 @@ import { conversionOf, formOf, holding, isSame, labelOf, meaningOf } from './for
 import { itemOf, primitiveOf, type Form } from './forms.ts'
 import {
   columnName,
+  isAvro,
   isOwned,
   isStranded,
   isText,
@@ -27,6 +28,7 @@ import {
   namesOf,
   renamer,
   updated,
+  wasCalled,
 } from './identity.ts'
 import {
   COLUMNS_MAX,
@@ -147,14 +149,13 @@ class Evolution {
     for (const member of members) {
       const before = found.get(member)
       if (before === undefined && this.#lesson === 'names') continue
-      const field = updated(before, member, id, this.#lesson !== undefined)
+      const field = updated(before, member, id)
       const columns = this.#place(field.columns, member.source, types, (at, feed) =>
         feeds.set(at, { pick: member.pick, feed }),
       )
       if (columns.length > 1) this.#shareNames(columns, types)
       const isLate = before !== undefined && id > 0 && id < before.lastId && !before.isAdopted
-      const isMixed =
-        isLate && before.name !== field.name && members.some((m) => m.name === before.name)
+      const isMixed = isLate && before.name !== field.name && isAvro(before)
       next.set(before ?? field, { ...field, columns, ...(isMixed && { isMixed }) })
     }
     for (const [member, field] of found) {
@@ -330,8 +331,10 @@ function topMembers({ fields }: Columns, { members, whole, versions }: Row): rea
   const former = new Set(top.filter(isMoved).map(({ records }) => records?.[0] ?? ''))
   const lastId = Math.max(...top.filter(isMoved).map((field) => field.lastId))
   const last = top.filter((field) => isMoved(field) && field.lastId === lastId)
-  const shared = last.filter(({ name }) =>
-    members.some((one) => one.name === name || one.aliases.includes(name)),
+  const shared = last.filter((field) =>
+    members.some(
+      ({ name, aliases }) => [name, ...aliases].includes(field.name) || wasCalled(field, name),
+    ),
   )
   // A move may add fields or drop some, but a record that does both may be another one.
   if (former.size !== 1 || shared.length < Math.min(last.length, members.length)) return members

@@ -2,8 +2,8 @@
 //
 // A Protobuf field is its message and its number. An Avro field is its record and its name, which
 // an alias changes. A JSON property is its name, and so is a field that moves to another format.
-// Schemas arrive in any order. An id here is a rank (versions.ts), and 0 is an unknown one.
-import type { Identity } from '../format/columns.ts'
+// Schemas arrive in any order. An id here is a rank (`Ancestor`), and 0 is an unknown one.
+import type { Identity, Proof } from '../format/columns.ts'
 import { TEXT_OWNER, shortened, simpleName, type Member } from './source.ts'
 
 /** The most former names and owners that one field keeps. */
@@ -12,6 +12,8 @@ const NAMES_MAX = 64
 const formatOf = (owner = ''): string => owner.slice(0, owner.indexOf(':'))
 /** Whether an owner is a Protobuf message with a number. */
 export const isNumbered = (owner = ''): boolean => formatOf(owner) === 'protobuf'
+/** Whether a field began in an Avro record. */
+export const isAvro = ({ owners }: Identity): boolean => formatOf(owners[0]) === 'avro'
 /** Returns the name of an owner's record or message. */
 export const holderOf = (owner = ''): string =>
   owner.slice(owner.indexOf(':') + 1, isNumbered(owner) ? owner.lastIndexOf('.') : undefined)
@@ -23,10 +25,12 @@ export const columnName = (name: string): string => name.toWellFormed().replaceA
 export const isText = ({ owners }: Pick<Member, 'owners'>): boolean => owners[0] === TEXT_OWNER
 
 /** Returns the id of the first schema in which a field no longer has the name. */
-const endOf = ({ former }: Identity, name: string): number | undefined =>
+export const endOf = ({ former }: Identity, name: string): number | undefined =>
   former.find((entry) => entry[0] === name)?.[1]
 
-const wasCalled = (field: Identity, name: string): boolean => endOf(field, name) !== undefined
+/** Whether a name is a former one of the field. */
+export const wasCalled = (field: Identity, name: string): boolean =>
+  endOf(field, name) !== undefined
 
 const rivalsOf = ({ owners }: Identity, member: Member): string[] =>
   owners.filter((owner) => formatOf(owner) === formatOf(member.owners[0]))
@@ -56,16 +60,18 @@ export function match(
       if (index.get(key)?.push(field) === undefined) index.set(key, [field])
     }
   }
-  const declared = new Set(members.map(({ name }) => name))
   const aliased = new Set(members.flatMap(({ aliases }) => aliases))
   const isOlder = (field: Identity, name: string): boolean =>
     id > 0 && id < (endOf(field, name) ?? 0)
-  const isKnown = (name: string, member: Member): boolean =>
-    index
-      .get(name)
-      ?.some(
-        (field) => (field.name === name || isOlder(field, name)) && isOpenTo(field, member),
-      ) === true
+  // A field that had the new name while `old` still had its own is another field.
+  const isKnown = (member: Member, old: Identity): boolean =>
+    (index.get(member.name) ?? []).some(
+      (field) =>
+        (field.name === member.name || isOlder(field, member.name)) &&
+        isOpenTo(field, member) &&
+        !(field.firstId > 0 && field.firstId < id && field.firstId <= old.lastId),
+    )
+  const mayPrecede = (rank: number | undefined): boolean => rank === 0 || id < (rank ?? 0)
   const hasNumber = (field: Identity, member: Member): boolean =>
     isNumbered(member.owners[0]) && isOwned(field, member)
   const byNumber: ((field: Identity, member: Member) => boolean)[] = [
@@ -80,17 +86,20 @@ export function match(
     (field, member) =>
       member.aliases.includes(field.name) &&
       (id === 0 || field.firstId < id) &&
-      (!isKnown(member.name, member) || aliased.has(member.name)),
-    // A schema from before a rename, unless it has the field under its present name.
-    (field, { name }) =>
-      isOlder(field, name) &&
-      (!declared.has(field.name) || index.get(field.name)?.some((f) => isOlder(f, field.name))) ===
-        true,
+      (!isKnown(member, field) || aliased.has(member.name)),
+    // A schema from before a rename.
+    (field, { name }) => isOlder(field, name),
+    // A field that has taken the name of a dropped one has it from its rename on.
+    (field, { name }) => field.name === name && field.former.some(([, end]) => !mayPrecede(end)),
+    (field, { name }) => field.name === name && field.former.length === 0,
     (field, { name }) => field.name === name,
     (field, { name }) => field.isAdopted === true && field.name === columnName(name),
     (field, { name, aliases }) =>
       !isNumbered(field.owners[0]) &&
-      (wasCalled(field, name) || aliases.some((a) => a === field.name || wasCalled(field, a))),
+      (mayPrecede(endOf(field, name)) ||
+        aliases.some((a) =>
+          a === field.name ? id === 0 || field.firstId <= id : wasCalled(field, a),
+        )),
   ]
   const found = new Map<Member, Identity>()
   const used = new Set<Identity>()
@@ -110,26 +119,55 @@ export function match(
   return found
 }
 
-/**
- * Returns a field after it has met a member. An older schema undoes no rename, and a newer one
- * undoes that of an alias only with `mayUndo`.
- */
-export function updated(
-  known: Identity | undefined,
-  member: Member,
-  id: number,
-  mayUndo: boolean,
-): Identity {
+/** Returns the proofs of a field. Older releases have stored none, and only their ranks tell. */
+export function proofsOf({
+  name,
+  former,
+  owners,
+  firstId,
+  lastId,
+  proofs = [],
+}: Identity): Proof[] {
+  const implied = former.flatMap(([old, end]): Proof[] => {
+    if (isNumbered(owners[0])) return [[old, old, firstId, firstId]]
+    return simpleName(old) === simpleName(name) ? [] : [[old, name, end, end]]
+  })
+  if (isNumbered(owners[0]) && former.length > 0) implied.push([name, name, lastId, lastId])
+  return [...proofs, ...implied.filter(([old]) => !proofs.some(([from]) => from === old))]
+}
+
+function proofsWith(field: Identity, { name, aliases, owners }: Member, id: number): Proof[] {
+  const proofs = proofsOf(field)
+  const [owner = '', ...formerOwners] = owners
+  const pairs = [
+    ...aliases.filter((alias) => alias !== simpleName(name)).map((alias) => [alias, name]),
+    ...formerOwners.map((old) => [old, owner]),
+  ]
+  if (isNumbered(owner) && (name !== field.name || proofs.length > 0)) {
+    if (proofs.length === 0) proofs.push([field.name, field.name, field.firstId, field.lastId])
+    pairs.push([name, name])
+  }
+  for (const [from = '', to = ''] of pairs.slice(0, NAMES_MAX)) {
+    const at = proofs.findIndex((proof) => proof[0] === from && proof[1] === to)
+    const [, , low = 0, high = 0] = proofs[at] ?? []
+    proofs[at < 0 ? proofs.length : at] = [from, to, lowest(low, id), Math.max(high, id)]
+  }
+  return proofs.slice(0, NAMES_MAX)
+}
+
+const lowest = (a: number, b: number): number => Math.min(a || b, b || a)
+
+/** Returns a field after it has met a member. An older schema undoes no rename. */
+export function updated(known: Identity | undefined, member: Member, id: number): Identity {
   const { name, aliases } = member
   const field = known ?? { name, former: [], owners: [], firstId: id, lastId: id, columns: [] }
   const [isFormer, isNewer] = [wasCalled(field, name), id > field.lastId]
   let isRenamed = !isFormer && (isNewer || id === 0)
   if (aliases.includes(field.name)) isRenamed = !isFormer || isNewer
-  else if (mayUndo || isNumbered(member.owners[0])) isRenamed ||= isNewer
+  else if (isNumbered(member.owners[0])) isRenamed ||= isNewer
   const former = new Map(field.former)
   for (const alias of [...aliases, ...(isRenamed ? [field.name] : [])]) {
-    const end = former.get(alias) ?? 0
-    former.set(alias, end === 0 || (id > 0 && id < end) ? id : end)
+    former.set(alias, lowest(former.get(alias) ?? 0, id))
   }
   if (!isRenamed && !isFormer) former.set(name, 0)
   former.delete(isRenamed ? name : field.name)
@@ -139,6 +177,7 @@ export function updated(
     owner !== member.owners[0] &&
     holderOf(owner) === holderOf(member.owners[0])
   const owners = new Set([...field.owners.filter((owner) => !isOutdated(owner)), ...member.owners])
+  const proofs = proofsWith(field, member, id)
   return {
     ...field,
     name: isRenamed ? name : field.name,
@@ -147,7 +186,8 @@ export function updated(
     ...(member.records && {
       records: [...new Set([...(field.records ?? []), ...member.records])].slice(0, NAMES_MAX),
     }),
-    firstId: field.firstId === 0 || id === 0 ? field.firstId || id : Math.min(field.firstId, id),
+    ...(proofs.length > 0 && { proofs }),
+    firstId: lowest(field.firstId, id),
     lastId: Math.max(field.lastId, id),
     ...(member.spillOf !== undefined && { spillOf: shortened(member.spillOf) }),
   }
@@ -179,12 +219,13 @@ export function renamer(others: readonly Identity[]): (field: Identity) => Ident
   }
 }
 
-/** Whether an alias shows, too late, that `other` has the older values of the member's `field`. */
+/** Whether an alias shows, too late, that `other` has values of the member's `field`. */
 export const isStranded = (other: Identity, field: Identity, member: Member, id: number): boolean =>
   other !== field &&
   other.firstId < id &&
-  member.aliases.includes(other.name) &&
-  !wasCalled(field, other.name) &&
+  (other.name === member.name
+    ? field.name !== member.name && other.lastId > id && member.aliases.includes(field.name)
+    : member.aliases.includes(other.name) && !wasCalled(field, other.name)) &&
   isOpenTo(other, member)
 
 /**
@@ -204,8 +245,9 @@ export function namesOf(fields: readonly Identity[]): Map<Identity, string> {
       const newest = own.reduce((a, b) => (b.lastId >= a.lastId ? b : a))
       for (const field of own) {
         const [first = ''] = field.owners
-        const isPlain = field === newest || !isNumbered(first)
-        names.set(field, isPlain ? stem : `${stem}__${simpleName(first)}`)
+        const isDropped = isAvro(field) && field.name === newest.name
+        const suffix = isNumbered(first) ? `__${simpleName(first)}` : isDropped ? '__dropped' : ''
+        names.set(field, field === newest ? stem : stem + suffix)
       }
     }
   }

@@ -12,8 +12,8 @@ import {
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
-import { LOWEST_RANK, isSuspect, staleReasons, usedIn } from './history.ts'
-import { isText } from './identity.ts'
+import { hasLostIds, isSuspect, staleReasons, usedIn } from './history.ts'
+import { columnName, isNumbered, isText, proofsOf } from './identity.ts'
 import { shortened } from './source.ts'
 
 /** The most fields that a list of reasons or notes names. */
@@ -82,7 +82,7 @@ function* walk(table: Columns, id: number, columns: readonly Column[], at = ''):
   for (const field of table.fields[id] ?? []) {
     const isJoinable = field.columns.length > 1 && joinedForm(field, typeOf) !== null
     const split = splitOf(table, field, typeOf)
-    yield { field, path: `${at}${printable(field.name)}`, nameOf, isJoinable, split }
+    yield { field, path: `${at}${printable(columnName(field.name))}`, nameOf, isJoinable, split }
   }
   for (const { id: own, type } of columns) {
     const inner = structOf(type, own)
@@ -172,43 +172,39 @@ export const doubtfulTypes = ({ aliases }: Columns): string[] =>
 export const doubtfulFields = (columns: Columns, names: Names = null): string[] =>
   bounded(
     doubtsOf(columns)
-      .filter((path) => names?.some((name) => stem(name) === stem(path)) ?? true)
+      .filter(
+        (path) =>
+          names?.some((name) => [path, columnName(path)].map(stem).includes(stem(name))) ?? true,
+      )
       .map((path) => printable(path))
       .map((path) => `plain JSON fits versions of the schema with different values of ${path}`),
   )
 
-/** Says which of the names that a query mentions fit several fields. Each entry is a clause. */
+/**
+ * Says which names may not have the values that a query expects. Each entry is a clause. A query
+ * can reach a nested field without its name, so the top-level column decides.
+ */
 export function ambiguousNames(columns: Columns, names: Names, usesAll = false): string[] {
-  const all = fieldsOf(columns, null).filter(({ field }) => !isText(field))
+  const used = fieldsOf(columns, usesAll ? null : names).filter(({ field }) => !isText(field))
   const hadName = (a: Seen, b: Seen): boolean =>
     a.field.former.some(([name]) => a.path.slice(0, -a.field.name.length) + name === b.path)
-  const renamed = all.filter(({ field }) => field.former.length > 0)
+  const renamed = fieldsOf(columns, null).filter(({ field }) => field.former.length > 0)
   // Two fields that have swapped their names may also be those of unrelated schemas.
   const swapped = (one: Seen): Seen[] =>
     renamed.filter((other) => hadName(one, other) && hadName(other, one))
-  const twins = [...Map.groupBy(all, ({ path }) => path.toLowerCase())].map(
-    ([path, same]) => [path, [...same, ...same.flatMap(swapped)]] as const,
-  )
-  const inherited = all.flatMap(({ field: { name, firstId, former }, path }) => {
-    const isUsed = usesAll || (names?.some((one) => stem(one) === stem(name)) ?? true)
-    if (firstId !== LOWEST_RANK || former.length === 0 || !isUsed) return []
-    const olds = former.map(([old]) => printable(old)).join(' or ')
-    return `${path} has values that a withdrawn version has called ${olds}`
+  const twins = [...Map.groupBy(used, ({ path }) => path.toLowerCase())].flatMap(([path, own]) => {
+    const same = [...own, ...own.flatMap(swapped)]
+    // A star shows top-level twins side by side.
+    const isNamed = names?.some((one) => one.toLowerCase() === path) ?? true
+    const isUsed = isNamed || path.includes('.') || same.length > own.length
+    const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
+    if (same.length === 1 || !isUsed || !hasPlain) return []
+    return `the name ${path} fits several fields, which are in ${same.map(listed).join(' and ')}`
   })
-  return bounded(
-    inherited.concat(
-      twins.flatMap(([path, same]) => {
-        const name = same[0]?.field.name.toLowerCase()
-        const isSwapped = same.some((one) => one.path.toLowerCase() !== path)
-        const isUsed =
-          (usesAll && isSwapped) || (names?.some((one) => one.toLowerCase() === name) ?? true)
-        const hasPlain = same.some((one) => listed(one).toLowerCase() === path)
-        if (same.length === 1 || !isUsed || !hasPlain) return []
-        const columns = same.map(listed).join(' and ')
-        return `the name ${path} fits several fields, which are in ${columns}`
-      }),
-    ),
+  const doubts = used.flatMap(({ field: { doubt }, path }) =>
+    doubt ? `${path} ${printable(doubt)}` : [],
   )
+  return bounded([...doubts, ...twins])
 }
 
 const textRows = (columns: Columns): string[] =>
@@ -240,6 +236,18 @@ export const columnNotes = (columns: Columns, names: Names = null): string[] =>
     doubtfulFields(columns, names),
     textRows(columns),
   )
+
+/** Drops the ranks that a rebuild must learn again, so that a doubt ends with its rows. */
+function unranked(table: Columns, { doubt, ...field }: Identity): Identity {
+  if (hasLostIds(table)) return { ...field, firstId: 0, lastId: 0 }
+  if (doubt === undefined) return field
+  const proofs = proofsOf(field).map((proof) =>
+    isNumbered(field.owners[0]) && proof[0] !== field.name
+      ? ([proof[0], proof[1], 0, 0] as const)
+      : proof,
+  )
+  return { ...field, firstId: 0, ...(proofs.length > 0 && { proofs }) }
+}
 
 /**
  * Returns the columns with which the first conversion of a rebuild starts. They keep what the table
@@ -294,7 +302,11 @@ export function columnsForRebuild(table: Columns): Columns {
     const renamed = new Set(known.flatMap(({ former }) => former.map(([name]) => name)))
     fields[parentId] = known.flatMap(({ isAdopted, isMixed: _, ...field }) => {
       // The first rules may have put several fields into one column.
-      const isShared = field.owners.length > 1 || field.former.length > 0 || renamed.has(field.name)
+      const isShared =
+        field.owners.length > 1 ||
+        field.former.length > 0 ||
+        'proofs' in field ||
+        renamed.has(field.name)
       const isDecimal = field.columns.some(({ id }) =>
         /^decimal/.test(itemOf(formOf(typeOf(id), undefined))),
       )
@@ -302,7 +314,7 @@ export function columnsForRebuild(table: Columns): Columns {
         return []
       const own = field.columns.filter(({ isOld }) => isOld !== true)
       const kept = own.length === 0 ? [] : joined({ ...field, columns: own })
-      return kept.length === 0 ? [] : { ...field, columns: kept }
+      return kept.length === 0 ? [] : { ...unranked(table, field), columns: kept }
     })
     return named(fields[parentId], types, parentId === 0)
   }

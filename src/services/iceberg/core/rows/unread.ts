@@ -5,13 +5,14 @@ import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 import type { Columns } from '../format/columns.ts'
 import { informed, type Lesson } from './evolve.ts'
 import { holderOf } from './identity.ts'
-import { membersOf, type Row } from './source.ts'
+import { membersOf } from './source.ts'
 import type { Version } from './versions.ts'
 
 /** Versions with their ranks. `compile` may throw PayloadError and SchemaError. */
 export interface History {
   readonly versions: readonly Version[]
   readonly ranks: ReadonlyMap<number, number>
+  readonly ownRanks: readonly number[]
   readonly compile: (source: SchemaSource) => Codecs
 }
 
@@ -23,11 +24,12 @@ function learn(history: History, first: Columns, versions: Version[], lesson: Le
   const holders = new Set(top.flatMap(({ owners }) => (owners[0] ? owners.map(holderOf) : '')))
   let columns = first
   for (const version of versions) {
+    const own = history.ownRanks.includes(rankOf(history, version)) ? history.ownRanks : []
     orRefusal(() => {
       const codecs = history.compile(version)
       const places = codecs.hasIndexes ? [...holders].map((name) => codecs.indexesOf(name)) : [[0]]
       for (const indexes of places.filter((each) => each !== null)) {
-        const row = membersOf(codecs.codec(indexes).shape, [...history.ranks.values()])
+        const row = membersOf(codecs.codec(indexes).shape, own)
         const owners = row.members[0]?.owners ?? []
         if (!(owners[0] ? owners.map(holderOf) : ['']).some((name) => holders.has(name))) continue
         columns = informed(columns, row, rankOf(history, version), lesson)
@@ -37,13 +39,8 @@ function learn(history: History, first: Columns, versions: Version[], lesson: Le
   return columns
 }
 
-/** Applies the renames of the versions that lie between the columns' own and `row`. */
-export function withRenamesUpTo(
-  history: History,
-  columns: Columns,
-  row: Row,
-  rank: number,
-): Columns {
+/** Applies the renames of the versions that lie between the columns' own and `rank`. */
+export function withRenamesUpTo(history: History, columns: Columns, rank: number): Columns {
   const seen = (columns.fields[0] ?? []).flatMap(({ firstId, lastId }) => [firstId, lastId])
   const [low, high] = [Math.min(...seen.filter(Boolean)), Math.max(0, ...seen)]
   if (rank === 0 || high === 0) return columns
@@ -54,8 +51,7 @@ export function withRenamesUpTo(
   })
   if (between.length === 0) return columns
   between.sort((a, b) => distance(b) - distance(a))
-  // The row may undo one of them.
-  return informed(learn(history, columns, between, 'names'), row, rank, 'names')
+  return learn(history, columns, between, 'names')
 }
 
 /** Adds the fields of versions. Those that would rename fields of `first` are listed instead. */

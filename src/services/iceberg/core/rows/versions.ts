@@ -1,6 +1,8 @@
 // The versions of a topic's subject. They give the order of its schemas, and the candidates for
 // JSON that names none.
+import { crc32c } from '../../../../base/crc32c.ts'
 import { topicOf } from '../../../schemas/ports/contexts.ts'
+import { ranked, type Ancestor } from '../../../schemas/ports/lineage.ts'
 import type { SchemaSource } from '../../../schemas/ports/schemas.ts'
 
 /** Among the schemas that a conversion wants, this stands for the versions of the subject. */
@@ -9,7 +11,6 @@ export const VERSIONS = 'versions'
 /** Each version can cost a value one attempt, and every job carries a copy. */
 const VERSIONS_MAX = 1_000
 const LENGTH_MAX = 2_000_000
-const RANK_STEP = 2 ** -12
 
 /** A version of a subject. */
 export interface Version extends SchemaSource {
@@ -17,7 +18,7 @@ export interface Version extends SchemaSource {
   readonly id?: number
   readonly isDeleted?: boolean
   /** See `SubjectVersion`. */
-  readonly follows?: number | null | undefined
+  readonly lineage?: readonly Ancestor[] | undefined
 }
 
 /** The characters of a schema and its references. */
@@ -44,18 +45,35 @@ export async function lastVersions(
     return true
   }
   for (let at = latest.version - 1; at >= first && length < LENGTH_MAX; at--) await add(at)
-  for (let at = latest.version + 1; length < LENGTH_MAX && (await add(at));) at++
+  const newer = new Set(latest.lineage?.map(({ version }) => version)).add(latest.version + 1)
+  for (const at of newer) {
+    if (at <= latest.version || at > latest.version + VERSIONS_MAX) continue
+    if (length < LENGTH_MAX && (await add(at))) newer.add(at + 1)
+  }
   return versions
 }
+
+/** Tells the schemas apart that an id can have in different contexts. */
+export const checksumOf = ({ text }: SchemaSource): number => crc32c(new TextEncoder().encode(text))
 
 /** Whether a version can rename a field that has no number. */
 export const hasAliases = ({ type, text, references }: SchemaSource): boolean =>
   type === 'AVRO' && [{ text }, ...references].some((each) => each.text.includes('"aliases"'))
 
+/** An older or another registry sends no lineage, and shows only which versions are live. */
+const lineageIn = (versions: readonly Version[]): readonly Ancestor[] =>
+  versions[0]?.lineage ??
+  ranked(
+    versions.map(({ id = 0, version }) => ({ id, version })),
+    (id) => (versions.some((one) => one.id === id && !one.isDeleted) ? 'kept' : 'unknown'),
+  )
+
 /** The versions of a topic's subject, and of the other subjects that its records use. */
 export class Subjects {
   /** The result of `lastVersions` in the topic's own context. */
   readonly own: readonly Version[]
+  /** The schemas that were added, by id. */
+  readonly found: Map<number, Pick<Version, 'standing'> & { checksum: number }> = new Map()
   readonly #topic: string
   readonly #others = new Map<string, readonly Version[]>()
 
@@ -74,30 +92,40 @@ export class Subjects {
     return [...this.#others.values(), this.own]
   }
 
-  /** Adds the subjects of schemas that were found by id, if their versions can matter. */
+  /** The schemas that the subjects have or had, by id. */
+  get ancestors(): Map<number, Ancestor> {
+    const all = [...this.all, ...this.named].flatMap(lineageIn)
+    const standingOf = (one: Ancestor) => this.found.get(one.id)?.standing ?? one.standing
+    return new Map(all.map((one) => [one.id, { ...one, standing: standingOf(one) }]))
+  }
+
+  /** The ranks of each subject's kept schemas, and their ids, which were ranks in older tables. */
+  get lines(): Set<number>[] {
+    const { ancestors } = this
+    const ranksOf = ({ id }: Ancestor): number[] => {
+      const { rank = 0, standing } = ancestors.get(id) ?? {}
+      return standing === 'kept' ? [id, rank] : []
+    }
+    return this.all.map((versions) => new Set(lineageIn(versions).flatMap(ranksOf)))
+  }
+
+  /** The ids that the subjects in `named` have or had. */
+  get namedIds(): number[] {
+    return this.named.flatMap(lineageIn).map(({ id }) => id)
+  }
+
+  /** Adds schemas that were found for the topic, and their subjects if those can matter. */
   async add(
     sources: Iterable<(SchemaSource & { readonly id?: number }) | null>,
     load: (subject: string) => Promise<readonly Version[]>,
   ): Promise<void> {
     for (const source of sources) {
-      const { owner, id } = source ?? {}
-      if (!source || !owner || this.#others.has(owner) || this.own.some((one) => one.id === id))
-        continue
-      if (topicOf(owner) === this.#topic || source.type === 'PROTOBUF' || hasAliases(source))
+      const { owner, id, standing, refusal } = source ?? {}
+      if (!source || !id || refusal !== undefined || this.found.has(id)) continue
+      const isNew = owner && !this.#others.has(owner) && !this.own.some((one) => one.id === id)
+      if (isNew && (topicOf(owner) === this.#topic || source.type !== 'JSON'))
         this.#others.set(owner, await load(owner))
+      this.found.set(id, { standing, checksum: checksumOf(source) })
     }
   }
-}
-
-/**
- * Returns the rank of each id, which rises with the versions. It is the id itself, unless an older
- * version has a higher one. A new version changes no rank, so tables can store them.
- */
-export function ranksOf(versions: readonly Version[]): Map<number, number> {
-  const ranks = new Map<number, number>()
-  let rank = 0
-  for (const { id = 0 } of versions.toSorted((a, b) => a.version - b.version)) {
-    if (id > 0 && !ranks.has(id)) ranks.set(id, (rank = Math.max(id, rank + RANK_STEP)))
-  }
-  return ranks
 }

@@ -1,11 +1,12 @@
 // The routes that delete versions and change settings. Each checks everything first, and then
 // writes its records in an order of which every prefix is a valid state.
 import { assert } from '../../../../base/assert.ts'
-import { contextName, contextOf, topicOf } from '../../ports/contexts.ts'
+import { contextName, contextOf } from '../../ports/contexts.ts'
 import type { RegistryRequest } from '../../ports/schemas.ts'
 import { shown } from '../json-text.ts'
 import type { Analysis } from './analysis.ts'
 import { refuse } from './errors.ts'
+import { lineageOf } from './lineage.ts'
 import type { Config, Key } from './records.ts'
 import { bodyOf, configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
 import type { State, Stored, Version } from './state.ts'
@@ -48,14 +49,12 @@ export function checkRoom(state: State): void {
 /** Writes a version. */
 export function writeVersion(
   editor: Editor,
-  at: Pick<Version, 'subject' | 'version' | 'follows'> & {
-    stored: Pick<Stored, 'id' | 'guid' | 'content'>
-  },
+  at: Pick<Version, 'subject' | 'version'> & { stored: Pick<Stored, 'id' | 'guid' | 'content'> },
   deleted: boolean,
 ): void {
-  const { subject, version, stored, follows } = at
+  const { subject, version, stored } = at
   const value = { subject, version, id: stored.id, guid: stored.guid, ...stored.content, deleted }
-  editor.write({ keytype: 'SCHEMA', subject, version }, { ...value, follows })
+  editor.write({ keytype: 'SCHEMA', subject, version }, value)
 }
 
 /** Records that an id is never to be issued again. */
@@ -80,13 +79,27 @@ function checkUnreferenced(state: State, versions: readonly Version[], isPermane
   }
 }
 
+/** Records how versions leave their subject. The record also keeps its claim: see resolve.ts. */
+function depart(editor: Editor, subject: string, leaving: readonly Version[]): void {
+  const { state } = editor
+  const ancestors = new Map(lineageOf(state, subject).map((at) => [at.id, at]))
+  const live = state.versions(subject)
+  const heirs = new Map(live.map((at, index) => [at, live[index + 1]?.stored.id]))
+  const last = live.length > leaving.length ? 'withdrawn' : 'none'
+  // An import repeats the deletions of another registry, in an order of its own.
+  const isImport = modeOf(state, subject) === 'IMPORT'
+  for (const at of leaving) {
+    const { context, id } = at.stored
+    if (at.isDeleted && state.departures.get(subject)?.has(id)) continue
+    const { version, rank } = ancestors.get(id) ?? {}
+    const heir = at.isDeleted || isImport ? undefined : (heirs.get(at) ?? last)
+    const key = { keytype: 'NOOP', subject: `${context}had:${id}:${subject}` }
+    editor.write(key, { formerId: id, of: subject, version, rank, heir })
+  }
+}
+
 function purge(editor: Editor, versions: readonly Version[]): void {
   for (const { subject, version, stored } of versions.toReversed()) {
-    // Without its claim, the id could fall to another context. See resolve.ts.
-    if (topicOf(subject) !== null) {
-      const name = `${stored.context}had:${stored.id}:${subject}`
-      editor.write({ keytype: 'NOOP', subject: name }, { formerId: stored.id, of: subject })
-    }
     if (stored.versions.size === 1) retire(editor, stored)
     editor.write({ keytype: 'SCHEMA', subject, version }, null)
     const { unrecorded } = editor.state.contexts.get(stored.context) ?? {}
@@ -123,6 +136,7 @@ const deleteSubject: Change = (editor, request) => {
   }
   const versions = isPermanent ? all : live
   checkUnreferenced(state, versions, isPermanent)
+  depart(editor, subject, versions)
   if (isPermanent) purge(editor, all)
   // Compaction keeps only the last of these records, so it must cover the earlier deletions too.
   else
@@ -144,6 +158,7 @@ const deleteVersion: Change = (editor, request) => {
     refuse('VERSION_DELETED', `${about} was soft deleted. Set permanent=true to delete permanently`)
   }
   checkUnreferenced(state, [at], isPermanent)
+  depart(editor, at.subject, [at])
   if (isPermanent) purge(editor, [at])
   else writeVersion(editor, at, true)
   forget(editor, at.subject)

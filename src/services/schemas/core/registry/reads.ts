@@ -12,6 +12,7 @@ import { byText, isObject, shown } from '../json-text.ts'
 import { isDescriptor } from '../protobuf/types.ts'
 import type { Editor } from './changes.ts'
 import { refuse } from './errors.ts'
+import { descentOf, lineageOf } from './lineage.ts'
 import { VERSION_PROPERTY } from './records.ts'
 import { configOf, flag, modeOf, versionOf, versionsOf } from './request.ts'
 import { resolveId, type Resolved } from './resolve.ts'
@@ -55,10 +56,15 @@ async function schemaJson(...call: Parameters<typeof textOf>): Promise<object> {
   return { guid: stored.guid, ...content, ...(references.length > 0 && { references }), schema }
 }
 
+const lineageAt = (state: State, request: RegistryRequest): object =>
+  request.item === 'latest' && flag(request, 'deleted')
+    ? { lineage: lineageOf(state, request.subject) }
+    : {}
+
 /** Returns a version as the API shows it. */
 export async function versionJson(
   state: State,
-  { subject, version, stored, isDeleted, follows }: Version,
+  { subject, version, stored, isDeleted }: Version,
   request: RegistryRequest,
   analyst: Analyst,
 ): Promise<object> {
@@ -69,7 +75,7 @@ export async function versionJson(
     id: stored.id,
     ...schema,
     ...(isDeleted && { deleted: true }),
-    ...('topic' in request.query && { follows }),
+    ...('topic' in request.query && lineageAt(state, request)),
   }
 }
 
@@ -98,13 +104,13 @@ function storedAt(state: State, request: RegistryRequest): Stored[] {
 const forTopic =
   (read: Read): Read =>
   async (state, request, analyst) => {
-    const { refusal, isContested, isUnclaimed, owner } =
-      'topic' in request.query ? resolvedAt(state, request) : {}
+    if (!('topic' in request.query)) return read(state, request, analyst)
+    const { refusal, isContested, isUnclaimed } = resolvedAt(state, request)
     if (refusal !== undefined) return { ...NO_SOURCE, schema: '', refusal }
     const found = (await read(state, request, analyst)) as object
     return {
       ...found,
-      owner,
+      ...descentOf(state, request.query['subject'] ?? [], storedAt(state, request)),
       ...(isContested && { isContested }),
       ...(isUnclaimed && { isUnclaimed }),
     }
@@ -249,7 +255,7 @@ export const READS: Readonly<Record<string, Read>> = {
   ],
   'GET /schemas/ids/{id}/versions': (state, request) =>
     selected(storedOf(state, request).versions, request).map(place),
-  'GET /schemas/guids/{guid}': placedJson,
+  'GET /schemas/guids/{guid}': forTopic(placedJson),
   'GET /schemas/guids/{guid}/ids': (state, request) =>
     [storedOf(state, request), ...storedAt(state, request).slice(1)].map(({ context, id }) => ({
       context: contextName(context),
@@ -266,11 +272,11 @@ export const READS: Readonly<Record<string, Read>> = {
   'GET /mode': setting('modes'),
   'GET /mode/{subject}': setting('modes'),
   'SOURCE {id}': forTopic((state, request) => resolved(state, storedOf(state, request))),
-  'SOURCE {guid}': (state, request) => resolved(state, storedOf(state, request)),
+  'SOURCE {guid}': forTopic((state, request) => resolved(state, storedOf(state, request))),
   'SOURCE {id}/owners': ownersOf,
   'SOURCE {guid}/owners': ownersOf,
   'SOURCE {subject}': (state, request) => {
     const { stored, ...at } = versionAt(state, request)
-    return { ...at, ...resolved(state, stored) }
+    return { ...at, ...resolved(state, stored), ...lineageAt(state, request) }
   },
 }

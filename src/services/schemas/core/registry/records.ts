@@ -6,6 +6,7 @@
 //   CLEAR_SUBJECT   subject            Removes soft-deleted versions. Only Confluent writes it.
 //   CONFIG, MODE    subject or null    Settings.
 //   NOOP            id:N, or ids       Retired or skipped ids. Other registries ignore it.
+//   NOOP            had:N:subject      How the schema N has left a subject. See lineage.ts.
 //
 // Outside the default context a subject has its context's prefix, also that of a NOOP. Releases
 // without contexts skip such records.

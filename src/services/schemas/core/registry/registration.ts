@@ -205,8 +205,7 @@ function add(
     version,
     id,
     guid,
-    follows = null,
-  }: Pick<Version, 'subject' | 'version' | 'follows'> & { id: number; guid?: string },
+  }: Pick<Version, 'subject' | 'version'> & { id: number; guid?: string },
   content: Content,
 ): Version {
   const { state } = editor
@@ -223,7 +222,7 @@ function add(
   const before = state.subjects.get(subject)?.get(version)
   assert(before === undefined || before.stored.id === id, 'A version keeps its id')
   const stored = state.byId(context, id) ?? { id, guid: own, content }
-  writeVersion(editor, { subject, version, stored, follows }, false)
+  writeVersion(editor, { subject, version, stored }, false)
   return must(state.subjects.get(subject)?.get(version), 'A written version exists')
 }
 
@@ -300,16 +299,8 @@ async function register(editor: Editor, request: RegistryRequest): Promise<Versi
     refuse('INCOMPATIBLE', `${head} "${subject}" at level ${level}: ${reasons.join('; ')}.`)
   }
   const equal = state.byDigest(given.context, state.digestOf(content))
-  return add(
-    editor,
-    {
-      subject,
-      version,
-      follows: versions.at(-1)?.version ?? 0,
-      id: idFor(state, subject, equal, request.query[TOPIC_STATE]?.[0]),
-    },
-    content,
-  )
+  const issued = idFor(state, subject, equal, request.query[TOPIC_STATE]?.[0])
+  return add(editor, { subject, version, id: issued }, content)
 }
 
 const lookUp: Change = async (editor, request) => {

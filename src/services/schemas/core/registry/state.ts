@@ -5,7 +5,7 @@
 // that precedes the tombstone of its last version. Compaction removes neither.
 import { uuidText } from '../../../../base/bytes.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
-import { contextOf, qualified } from '../../ports/contexts.ts'
+import { contextOf, qualified, topicOf } from '../../ports/contexts.ts'
 import type { NamedText, SchemaSource } from '../../ports/schemas.ts'
 import { keyOf, shown } from '../json-text.ts'
 import { REFERENCES_MAX, SOURCE_LENGTH_MAX, SchemaError } from '../limits.ts'
@@ -40,8 +40,15 @@ export interface Version {
   readonly version: number
   readonly stored: Stored
   isDeleted: boolean
-  /** See `SubjectVersion`. */
-  readonly follows?: number | null | undefined
+}
+
+/** How a schema has last left a subject. See `Ancestor`. */
+export interface Departure {
+  readonly id: number
+  readonly version: number
+  readonly rank: number
+  /** The id of the next live version, or else 'withdrawn' or 'none'. Any other value is unknown. */
+  readonly heir: unknown
 }
 
 /** The ids of one context. */
@@ -80,6 +87,8 @@ export class State {
   readonly contexts = new Map<string, Ids>([['', new Ids()]])
   readonly configs = new Map<string, Config>()
   readonly modes = new Map<string, string>()
+  /** By subject and id. */
+  readonly departures = new Map<string, Map<number, Departure>>()
   /** The billions of offsets and the restores for which ids have been skipped. */
   gaps = 0
   readonly #crypto: Pick<Crypto, 'sha256'>
@@ -88,7 +97,7 @@ export class State {
   readonly #referrers = new Map<string, Set<Stored>>()
   /** The other spellings of keys. Compaction takes each for a key of its own. */
   readonly #spellings = new Map<string, Set<string>>()
-  readonly #formerIds = new Map<string, Set<number>>()
+  readonly #formerOwners = new Map<string, Set<string>>()
   #bytes = 0
 
   constructor(crypto: Pick<Crypto, 'sha256'>) {
@@ -118,9 +127,14 @@ export class State {
 
   /** Whether a version of the subject has this id. A topic's subject also remembers former ids. */
   hasHad(subject: string, id: number): boolean {
-    if (this.#formerIds.get(subject)?.has(id)) return true
+    if (this.departures.get(subject)?.has(id) && topicOf(subject) !== null) return true
     const versions = this.subjects.has(subject) && this.byId(contextOf(subject), id)?.versions
     return [...(versions || NONE)].some((at) => at.subject === subject)
+  }
+
+  /** Returns the subjects that have deleted a version with this schema. */
+  formerOwners({ context, id }: Stored): ReadonlySet<string> {
+    return this.#formerOwners.get(context + id) ?? NONE
   }
 
   /** Whether all these schemas read the same data. Equal references can differ by context. */
@@ -237,10 +251,17 @@ export class State {
     retired.set(id, digest)
   }
 
-  #note(subject: string, { id, digest, gaps, formerId, of }: NonNullable<Decoded['value']>): void {
+  #note(subject: string, value: NonNullable<Decoded['value']>): void {
+    const { id, digest, gaps, formerId, of, version, rank, heir } = value
     if (isPositive(formerId) && typeof of === 'string') {
-      if (!this.#formerIds.get(of)?.has(formerId)) this.#bytes += RETIRED_BYTES + of.length
-      addTo(this.#formerIds, of, formerId)
+      const all = this.departures.get(of) ?? new Map<number, Departure>()
+      if (!all.has(formerId)) this.#bytes += RETIRED_BYTES + of.length
+      const place = {
+        version: isPositive(version) ? version : 0,
+        rank: typeof rank === 'number' ? rank : formerId,
+      }
+      this.departures.set(of, all.set(formerId, { id: formerId, ...place, heir }))
+      addTo(this.#formerOwners, contextOf(of) + formerId, of)
     }
     if (!isPositive(id)) return
     const context = contextOf(subject)
@@ -254,7 +275,7 @@ export class State {
 
   #version({ subject, version }: Key, value: Decoded['value']): void {
     if (version === undefined) return
-    const { id, guid, md5, deleted, follows } = value ?? {}
+    const { id, guid, md5, deleted } = value ?? {}
     const content = value && contentOf(value)
     const context = contextOf(subject)
     const ids = this.#idsOf(context)
@@ -265,13 +286,7 @@ export class State {
     if (before?.stored.id === id || !isPositive(id) || !content || typeof content === 'string')
       return
     const stored = ids.schemas.get(id) ?? this.#store({ context, id, content }, guid, md5)
-    const added = {
-      subject,
-      version,
-      stored,
-      isDeleted: deleted === true,
-      follows: typeof follows === 'number' || follows === null ? follows : undefined,
-    }
+    const added = { subject, version, stored, isDeleted: deleted === true }
     stored.versions.add(added)
     this.subjects.set(
       subject,
