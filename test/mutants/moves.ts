@@ -23,6 +23,16 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     "name === 'tier.stores'",
     'false',
   ),
+  'closure-only-in-bucket': bug(
+    'broker/tier/tiering',
+    'obeyClosure(member, bucket)',
+    'void bucket',
+  ),
+  'closed-accepts-plaintext': bug(
+    'tier/encryption/encrypted-store',
+    'counts ? found',
+    'true ? found',
+  ),
   'copy-never-promoted': bug(
     'tier/mirror/promote-copy',
     'copy.isCopy && isComplete',
