@@ -14,6 +14,7 @@ import { FIRST_COLUMNS } from '../../../src/services/iceberg/core/format/columns
 import {
   columnsOf,
   emptyMetadata,
+  withSnapshot,
   type Snapshot,
 } from '../../../src/services/iceberg/core/format/metadata.ts'
 import {
@@ -161,6 +162,34 @@ test('A rebuild separates two fields whose rename came after the reuse of the na
     ],
     (table) => (rebuildReasons(table.columns).length > 0 ? table.rebuilt() : table),
   ))
+
+test('A name that returns after a rename is a new field', () =>
+  expectInAnyOrder(
+    [
+      [avro(['a', 'int']), { a: 1 }, { b: '1' }],
+      [avro(['b', 'int', { aliases: ['a'] }]), { b: 2 }, { b: '2' }],
+      [avro(['a', 'int']), { a: 3 }, { a: '3' }],
+    ],
+    (table) => (rebuildReasons(table.columns).length > 0 ? table.rebuilt() : table),
+  ))
+
+test('A field that takes the name of a dropped one takes none of its values', () =>
+  expectInAnyOrder(
+    [
+      [avro(['a', 'int'], ['b', 'int']), { a: 9, b: 1 }, { a__dropped: '9', a: '1' }],
+      [avro(['b', 'int']), { b: 2 }, { a: '2' }],
+      [avro(['a', 'int', { aliases: ['b'] }]), { a: 3 }, { a: '3' }],
+      [avro(['a', 'int']), { a: 4 }, { a: '4' }],
+    ],
+    (table) => (rebuildReasons(table.columns).length > 0 ? table.rebuilt() : table),
+  ))
+
+test('A commit of the last release makes a table due for its audit again', () => {
+  const [first, second] = [1, 2].map((id) => ({ 'snapshot-id': id })) as [Snapshot, Snapshot]
+  const own = withSnapshot(emptyMetadata('', '', FIRST_COLUMNS), first, FIRST_COLUMNS)
+  const rolledBack = { ...own, snapshots: [first, second] }
+  expect([own, rolledBack].map((each) => columnsOf(each).rules)).toEqual([4, 3])
+})
 
 test('Fields of different records and messages have their own columns', async () => {
   const rows = [{ amount__Payment: '1' }, { amount__Refund: '2' }] as const

@@ -163,7 +163,8 @@ test('Columns are added, widened and renamed, in any order of the schemas', asyn
     { n: 2, new: 'b', more: true },
   ] as const
   const expected = ['9 n "long"', '10 new "string"', '11 more "boolean"']
-  expect(described(runEach([second, first]).columns)).toEqual(expected)
+  const reversed = [serializer(2, second[0])(second[1]), serializer(1, first[0])(first[1])]
+  expect(described(run(reversed, [first[0], second[0]]).columns)).toEqual(expected)
   const { columns } = runEach([first, second])
   expect(described(columns)).toEqual(expected)
   const late = runEach([first], { columns })

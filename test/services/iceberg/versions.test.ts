@@ -134,6 +134,7 @@ test.each([
 test.each([
   ['Avro', 'clicks-value', true],
   ['Avro', 'Event', false],
+  ['Avro', 'Event', true],
   ['Protobuf', 'clicks-value', false],
 ])(
   'A table asks for a rebuild if %s in %s takes a rename back, for good: %s',
@@ -267,6 +268,50 @@ test('An id keeps its schema while contexts gain namesakes, and when the schema 
       ['qty', 'run'],
       1,
     ])
+  }))
+
+test('A table drops the names that its ids have had in another context', () =>
+  withLake(
+    async (lake) => {
+      const [run, qty] = [
+        proto('message M { int32 run = 1; }'),
+        proto('message M { int32 qty = 1; }'),
+      ]
+      await lake.add(serializer(await lake.register(run, ':.test:clicks-value'), run)({ run: 1 }))
+      await lake.deleteRecords(0, 1)
+      expect(await lake.alter({ [CONTEXT]: '.prod' })).toBeNull()
+      await lake.add(serializer(await lake.register(qty, ':.prod:clicks-value'), qty)({ qty: 2 }))
+      expect(await reasonsOf(lake)).toEqual([expect.stringContaining('their ids no longer have')])
+      await (
+        await lake.rebuild()
+      )()
+      expect([await namesOf(lake), await reasonsOf(lake)]).toEqual([['qty'], []])
+    },
+    { [CONTEXT]: '.test' },
+  ))
+
+test('A rebuild ends a doubt about a name only once its records are gone', () =>
+  withLake(async (lake) => {
+    for (const fields of ['int32 a = 1; int32 c = 2;', 'int32 b = 1; int32 a = 2;']) {
+      const schema = proto(`message M { ${fields} }`)
+      await lake.add(serializer(await lake.register(schema), schema)({ a: 1 }))
+    }
+    for (const start of [0, 1]) {
+      await lake.deleteRecords(0, start)
+      await (
+        await lake.rebuild()
+      )()
+      expect(await notesOf(lake)).toHaveLength(start === 0 ? 2 : 0)
+    }
+  }))
+
+test('A record that moves to another namespace keeps its renames if the old one comes last', () =>
+  withLake(async (lake) => {
+    const { text, ...rest } = avro(['b', 'int', { aliases: ['a'] }])
+    const [old, moved] = [avro(['a', 'int']), { ...rest, text: text.replace('Event', 'x.Event') }]
+    const late = serializer(await lake.register(old), old)({ a: 1 })
+    await lake.add(serializer(await lake.register(moved), moved)({ b: 2 }), late)
+    expect(await namesOf(lake)).toEqual(['b'])
   }))
 
 test('A column keeps its name if a rename is undone before it has records', () =>

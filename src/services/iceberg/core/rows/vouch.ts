@@ -9,14 +9,16 @@ import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './iden
 import { shortened, simpleName } from './source.ts'
 import { hasAliases, type Subjects, type Version } from './versions.ts'
 
-/** An alias of an Avro field, in the first version that has it and is not withdrawn. */
+/** An alias of an Avro field, in the first of consecutive versions that have it. */
 interface Alias {
   readonly from: string
   readonly to: string
   readonly owners: readonly string[]
   readonly version: number
   readonly rank: number
-  /** Whether any kept version has it. */
+  /** Whether the subject has had it before, and dropped it. */
+  readonly isRepeated: boolean
+  /** Whether one of these versions is kept. */
   isKept: boolean
 }
 
@@ -48,19 +50,35 @@ function renamesIn(version: Version): Renames {
   return renames
 }
 
-/** Returns the aliases by their old names. */
+/** Returns the aliases by their old names. Withdrawn versions do not count. */
 function aliasesOf({ all, ancestors }: Subjects): Map<string, Alias[]> {
-  const aliases = new Map<string, Alias>()
-  for (const one of all.flat().sort((a, b) => a.version - b.version)) {
-    const { rank = 0, standing } = ancestors.get(one.id ?? 0) ?? {}
-    for (const rename of standing === 'withdrawn' ? [] : renamesIn(one)) {
-      const key = JSON.stringify(rename)
-      const alias = aliases.get(key) ?? { ...rename, version: one.version, rank, isKept: false }
-      alias.isKept ||= standing === 'kept'
-      aliases.set(key, alias)
+  const aliases = new Set<Alias>()
+  for (const versions of all) {
+    const seen = new Set<string>()
+    let [previous, lastRank] = [new Map<string, Alias>(), 0]
+    for (const one of versions.toSorted((a, b) => a.version - b.version)) {
+      const { rank: own = 0, standing } = ancestors.get(one.id ?? 0) ?? {}
+      if (standing === 'withdrawn') continue
+      // A schema that is registered again keeps its low rank.
+      const place = { version: one.version, rank: own > lastRank ? own : lastRank + 0.5 }
+      const present = new Map<string, Alias>()
+      for (const rename of renamesIn(one)) {
+        const key = JSON.stringify(rename)
+        const alias = previous.get(key) ?? {
+          ...rename,
+          ...place,
+          isRepeated: seen.has(key),
+          isKept: false,
+        }
+        alias.isKept ||= standing === 'kept'
+        present.set(key, alias)
+        aliases.add(alias)
+        seen.add(key)
+      }
+      ;[previous, lastRank] = [present, Math.max(lastRank, own)]
     }
   }
-  return Map.groupBy(aliases.values(), ({ from }) => from)
+  return Map.groupBy(aliases, ({ from }) => from)
 }
 
 const concerns = (alias: Alias, { owners }: Identity): boolean =>
@@ -92,15 +110,15 @@ function* links(
     const names = new Set([field.name, ...field.former.map(([name]) => name)])
     for (const from of names) {
       for (const alias of aliases.get(from) ?? []) {
-        const { to, rank, version, isKept } = alias
+        const { to, rank, version, isKept, isRepeated } = alias
         const isBefore = (isKept ? field.firstId : field.lastId) < rank
         if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
         const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
         const isApplied = (one: Identity): boolean =>
           wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
-        if (heirs.some(isApplied)) continue
+        if (!isRepeated && heirs.some(isApplied)) continue
         names.add(to)
-        for (const heir of heirs.filter(({ lastId }) => lastId >= rank)) {
+        for (const heir of heirs.filter(({ lastId }) => lastId >= rank || isRepeated)) {
           const cause = `because version ${version} has the alias ${from} for ${to}`
           yield [field, `may have values of ${heir.name}, ${cause}`]
           yield [heir, `may lack the values in ${field.name}, ${cause}`]
@@ -110,18 +128,23 @@ function* links(
   }
 }
 
-/** Yields the Protobuf fields between which a name has moved. Some writers number by position. */
-function* moves(fields: readonly Identity[]): Generator<[Identity, string]> {
+/**
+ * Yields the fields of Protobuf messages in which a name has moved to a number that had another.
+ * Some writers number by position, so none of the message's renames is then certain.
+ */
+function* shifts(fields: readonly Identity[]): Generator<[Identity, string]> {
   const numbered = fields.filter(({ owners }) => isNumbered(owners[0]))
-  for (const field of numbered) {
-    for (const [name, , low] of proofsOf(field)) {
-      const heir = numbered.find(
-        (one) => one.name === name && holderOf(one.owners[0]) === holderOf(field.owners[0]),
-      )
-      if (heir === undefined || name === field.name || low === 0) continue
-      yield [field, `has values that were written as ${name}, which now has another number`]
-      yield [heir, `had another number, whose values are in ${field.name}`]
-    }
+  const oldsOf = (field: Identity): string[] =>
+    proofsOf(field).flatMap(([name, , low]) => (low > 0 && name !== field.name ? name : []))
+  for (const own of Map.groupBy(numbered, ({ owners }) => holderOf(owners[0])).values()) {
+    const uses = Map.groupBy(
+      own.flatMap((field) => [field.name, ...oldsOf(field)]),
+      String,
+    )
+    const hasMoved = ({ name }: Identity): boolean => uses.get(name)?.length !== 1
+    const renamed = own.filter((field) => oldsOf(field).length > 0)
+    for (const field of renamed.some(hasMoved) ? [...renamed, ...own.filter(hasMoved)] : [])
+      yield [field, 'may be mixed up with another field, because its message was renumbered']
   }
 }
 
@@ -132,7 +155,9 @@ export function idsToVouch({ fields }: Columns): number[] {
     const hasShrunk = new Set(all.filter(isAvro).map(({ lastId }) => lastId)).size > 1
     return all.flatMap((field) => {
       const own = proofsOf(field).flatMap(([, , ...both]) => both)
-      return own.length > 0 || field.doubt || hasGrown || hasShrunk ? [...own, field.lastId] : []
+      return own.length > 0 || field.doubt || hasGrown || hasShrunk
+        ? [...own, field.firstId, field.lastId]
+        : []
     })
   })
   return [...new Set(ranks.map(Math.floor))].filter(Boolean)
@@ -166,7 +191,7 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const others = new Map([...links(aliases, fields), ...moves(fields)])
+    const others = new Map([...links(aliases, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
   return withStale(next, [...stale])
