@@ -141,6 +141,10 @@ test.each([
   expect(await all(await story(steps))).toContain(warning)
 })
 
+test('a query of the new name gets the values that a late alias has left behind', async () => {
+  expect(await answer(`SELECT b FROM ${await story('a, b, b<a')}`)).toBe('b, b, b')
+})
+
 test('subjects that disagree about a rename leave it in doubt', async () => {
   expect(await all(await story('a, b<a, delete 2, a b', {}, 'Row'))).toBe('a, b, a b')
   const topic = await story('a, b<a, delete 2, a b, elsewhere b<a', {}, 'Row')

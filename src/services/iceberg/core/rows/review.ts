@@ -98,9 +98,11 @@ const stem = (name: string): string => name.toLowerCase().replace(/(\.|(?<=.)__)
 function fieldsOf(columns: Columns, names: Names): Seen[] {
   const stems = names && new Set(names.map(stem))
   const all = [...walk(columns, 0, columns.schema.fields)]
-  return all.filter(
-    ({ field, nameOf }) => stems?.has(stem(nameOf(field.columns[0]?.id ?? 0))) ?? true,
-  )
+  const isNamed = ({ field, nameOf }: Seen): boolean =>
+    stems?.has(stem(nameOf(field.columns[0]?.id ?? 0))) ?? true
+  // A renamed field lacks the values that are stranded under its old name.
+  const olds = new Set(all.filter(isNamed).flatMap(({ field }) => field.former.map(([old]) => old)))
+  return all.filter((seen) => isNamed(seen) || (seen.field.isStranded && olds.has(seen.path)))
 }
 
 const listed = ({ field, nameOf }: Seen): string =>
