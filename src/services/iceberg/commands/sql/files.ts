@@ -61,14 +61,14 @@ export interface Start {
   readonly columns: Columns
   /** Whether plain JSON is text, and is not read with a schema. */
   readonly takesText: boolean
+  /** Says what could not be read. Each note is a clause. */
+  readonly notes: readonly string[]
 }
 
 /** The files of a topic. Each record in the selected times is a row in one of them. */
 export interface TopicFiles extends Start {
   /** The versions that would rename fields if skipped records had them. */
   readonly unread: readonly Renaming[]
-  /** Says what could not be read. Each note is a clause. */
-  readonly notes: readonly string[]
   readonly files: readonly LocalFile[]
   /** The records that do not fit the columns. */
   readonly deadLetters: readonly LocalFile[]

@@ -61,7 +61,7 @@ export async function gatherJoined(
       break
     const again = await gather(
       { ...pinned, store: null },
-      { columns: columnsForRebuild(columns), takesText },
+      { columns: columnsForRebuild(columns), takesText, notes: [...files.notes] },
     )
     // A table outlives compaction, retention, a lagging archive and the deletion of a schema.
     const gained = (await count(again.files)) - (await count(files.files))
