@@ -1,0 +1,211 @@
+// Checks the names of a table's fields against the registry. A value stands under a name that its
+// own schema did not give it only while a kept version vouches for the rename. If that version was
+// withdrawn, the table is stale. In any other case the field gets a doubt, which queries report.
+//
+// Each check replaces the doubts. Only a rebuild ends staleness.
+import type { Columns, Identity, Proof } from '../format/columns.ts'
+import { hasOtherSchema, parsed, textsOf, withStale, type Reason } from './history.ts'
+import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './identity.ts'
+import { shortened, simpleName } from './source.ts'
+import { hasAliases, type Subjects, type Version } from './versions.ts'
+
+/** An alias of an Avro field, in the first of consecutive versions that have it. */
+interface Alias {
+  readonly from: string
+  readonly to: string
+  readonly owners: readonly string[]
+  readonly version: number
+  readonly rank: number
+  /** Whether the subject has had it before, and dropped it. */
+  readonly isRepeated: boolean
+  /** Whether one of these versions is kept. */
+  isKept: boolean
+}
+
+interface Declared {
+  readonly name?: unknown
+  readonly aliases?: unknown
+  readonly fields?: unknown
+}
+
+type Renames = Pick<Alias, 'from' | 'to' | 'owners'>[]
+const RENAMES = new WeakMap<Version, Renames>()
+
+function renamesIn(version: Version): Renames {
+  const namesOf = (json: Declared | null): string[] =>
+    [json?.name, json?.aliases]
+      .flat()
+      .flatMap((name) => (typeof name === 'string' ? shortened(simpleName(name)) : []))
+  const renames = RENAMES.get(version) ?? []
+  const visit = (_: string, json: Declared | null): unknown => {
+    if (!Array.isArray(json?.fields)) return json
+    const owners = namesOf(json).map((name) => `avro:${name}`)
+    for (const [to = '', ...olds] of (json.fields as (Declared | null)[]).map(namesOf))
+      for (const from of olds) renames.push({ from, to, owners })
+    return json
+  }
+  if (!RENAMES.has(version) && hasAliases(version))
+    for (const text of textsOf(version)) parsed(text, visit)
+  RENAMES.set(version, renames)
+  return renames
+}
+
+/** Returns the aliases by their old names. Withdrawn versions do not count. */
+function aliasesOf({ all, ancestors }: Subjects): Map<string, Alias[]> {
+  const aliases = new Set<Alias>()
+  for (const versions of all) {
+    const seen = new Set<string>()
+    let [previous, lastRank] = [new Map<string, Alias>(), 0]
+    for (const one of versions.toSorted((a, b) => a.version - b.version)) {
+      const { rank: own = 0, standing } = ancestors.get(one.id ?? 0) ?? {}
+      if (standing === 'withdrawn') continue
+      // A schema that is registered again keeps its low rank.
+      const place = { version: one.version, rank: own > lastRank ? own : lastRank + 0.5 }
+      const present = new Map<string, Alias>()
+      for (const rename of renamesIn(one)) {
+        const key = JSON.stringify(rename)
+        const alias = previous.get(key) ?? {
+          ...rename,
+          ...place,
+          isRepeated: seen.has(key),
+          isKept: false,
+        }
+        alias.isKept ||= standing === 'kept'
+        present.set(key, alias)
+        aliases.add(alias)
+        seen.add(key)
+      }
+      ;[previous, lastRank] = [present, Math.max(lastRank, own)]
+    }
+  }
+  return Map.groupBy(aliases, ({ from }) => from)
+}
+
+const concerns = (alias: Alias, { owners }: Identity): boolean =>
+  alias.owners.some((owner) => owners.includes(owner))
+const hasHad = (field: Identity, name: string): boolean =>
+  field.name === name || wasCalled(field, name)
+
+/** Returns the same columns unless `doubtsIn` changes the doubt of a field. */
+function withDoubts(
+  columns: Columns,
+  doubtsIn: (fields: readonly Identity[]) => ReadonlyMap<Identity, string | undefined>,
+): Columns {
+  const changed = Object.entries(columns.fields).flatMap(([id, fields]) => {
+    const doubts = doubtsIn(fields)
+    if (fields.every((field) => field.doubt === doubts.get(field))) return []
+    return [[id, fields.map((field) => ({ ...field, doubt: doubts.get(field) }))] as const]
+  })
+  if (changed.length === 0) return columns
+  return { ...columns, fields: { ...columns.fields, ...Object.fromEntries(changed) } }
+}
+
+/** Yields each of `filled` that an alias makes one with another of `fields`, and that one. */
+function* links(
+  aliases: ReadonlyMap<string, readonly Alias[]>,
+  fields: readonly Identity[],
+  filled = fields,
+): Generator<[Identity, string]> {
+  for (const field of filled.filter(({ firstId, isStranded }) => firstId > 0 && !isStranded)) {
+    const names = new Set([field.name, ...field.former.map(([name]) => name)])
+    for (const from of names) {
+      for (const alias of aliases.get(from) ?? []) {
+        const { to, rank, version, isKept, isRepeated } = alias
+        const isBefore = (isKept ? field.firstId : field.lastId) < rank
+        if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
+        const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
+        const isApplied = (one: Identity): boolean =>
+          wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
+        if (!isRepeated && heirs.some(isApplied)) continue
+        names.add(to)
+        for (const heir of heirs.filter(({ lastId }) => lastId >= rank || isRepeated)) {
+          const cause = `because version ${version} has the alias ${from} for ${to}`
+          yield [field, `may have values of ${heir.name}, ${cause}`]
+          yield [heir, `may lack the values in ${field.name}, ${cause}`]
+        }
+      }
+    }
+  }
+}
+
+/**
+ * Yields the fields of Protobuf messages in which a name has moved to a number that had another.
+ * Some writers number by position, so none of the message's renames is then certain.
+ */
+function* shifts(fields: readonly Identity[]): Generator<[Identity, string]> {
+  const numbered = fields.filter(({ owners }) => isNumbered(owners[0]))
+  const oldsOf = (field: Identity): string[] =>
+    proofsOf(field).flatMap(([name, , low]) => (low > 0 && name !== field.name ? name : []))
+  for (const own of Map.groupBy(numbered, ({ owners }) => holderOf(owners[0])).values()) {
+    const uses = Map.groupBy(
+      own.flatMap((field) => [field.name, ...oldsOf(field)]),
+      String,
+    )
+    const hasMoved = ({ name }: Identity): boolean => uses.get(name)?.length !== 1
+    const renamed = own.filter((field) => oldsOf(field).length > 0)
+    for (const field of renamed.some(hasMoved) ? [...renamed, ...own.filter(hasMoved)] : [])
+      yield [field, 'may be mixed up with another field, because its message was renumbered']
+  }
+}
+
+/** Returns the ids whose schemas `vouched` needs in its subjects. Without any it finds nothing. */
+export function idsToVouch({ fields }: Columns): number[] {
+  const ranks = Object.values(fields).flatMap((all) => {
+    const hasGrown = new Set(all.filter(isAvro).map(({ firstId }) => firstId)).size > 1
+    const hasShrunk = new Set(all.filter(isAvro).map(({ lastId }) => lastId)).size > 1
+    return all.flatMap((field) => {
+      const own = proofsOf(field).flatMap(([, , ...both]) => both)
+      return own.length > 0 || field.doubt || hasGrown || hasShrunk
+        ? [...own, field.firstId, field.lastId]
+        : []
+    })
+  })
+  return [...new Set(ranks.map(Math.floor))].filter(Boolean)
+}
+
+/** Returns the columns with their doubts and staleness, or the same object if these are right. */
+export function vouched(columns: Columns, subjects: Subjects): Columns {
+  const { ancestors, lines } = subjects
+  const standings = new Map([...ancestors.values()].map((one) => [one.rank, one.standing]))
+  const aliases = aliasesOf(subjects)
+  const stale = new Set<Reason>(hasOtherSchema(columns, subjects) ? ['ids'] : [])
+  const isIn = (line: ReadonlySet<number>, [, , low, high]: Proof): boolean =>
+    line.has(low) || line.has(high)
+  const doubtOf = (field: Identity): string | undefined => {
+    const proofs = proofsOf(field).filter(([, , low]) => low > 0)
+    const open = proofs.filter(
+      (proof) =>
+        !lines.some((line) => isIn(line, proof)) &&
+        !aliases.get(proof[0])?.some((a) => a.isKept && a.to === proof[1] && concerns(a, field)),
+    )
+    let olds = open.filter(([, , low]) => field.firstId > 0 && field.firstId < low)
+    if (isNumbered(field.owners[0])) {
+      // A number means one field only within one subject.
+      const isOne = lines.some((line) => proofs.every((proof) => isIn(line, proof)))
+      olds = isOne ? [] : proofs.filter(([from]) => from !== field.name)
+      const [, , , rank = 0] = open.find(([from]) => from === field.name) ?? []
+      if (standings.get(rank) === 'withdrawn') stale.add('withdrawn')
+      if (rank >= 1 && !standings.has(rank) && open.length < proofs.length) stale.add('ids')
+    } else if (open.some(([, , low]) => standings.get(low) === 'withdrawn')) stale.add('withdrawn')
+    const names = olds.map(([from]) => from.replace(/^avro:/, 'a field of ')).join(' or ')
+    return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
+  }
+  const next = withDoubts(columns, (fields) => {
+    const others = new Map([...links(aliases, fields), ...shifts(fields)])
+    return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
+  })
+  return withStale(next, [...stale])
+}
+
+/** Ends the doubt about a rename that no kept version has. */
+export const UNCONFIRMED = 'and the registry cannot confirm that rename'
+
+/** Adds the doubts about the empty fields that `columns` has beyond those of `filled`. */
+export function withLinks(columns: Columns, filled: Columns, subjects: Subjects): Columns {
+  const aliases = aliasesOf(subjects)
+  const isFilled = (field: Identity): boolean => (field.columns[0]?.id ?? 0) <= filled.lastId
+  return withDoubts(columns, (fields) => {
+    const found = new Map(links(aliases, fields, fields.filter(isFilled)))
+    return new Map(fields.map((field) => [field, isFilled(field) ? field.doubt : found.get(field)]))
+  })
+}
