@@ -160,10 +160,10 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
   ],
   'tokens.list': [(a) => a.tokens.list(), 'empty', 'ok'],
   'tokens.create': [
-    (a) => a.tokens.create(namedUser('User:cy'), [], -1),
+    (a) => a.tokens.create(namedUser('User:eve'), [], -1),
     TOKEN,
     'ok',
-    '{"owner":"cy","renewers":[],',
+    '{"owner":"eve","renewers":[],',
   ],
   'tokens.renew': [(a) => a.tokens.renew(hmac, 60_000), NOT_OWNER, 'ok', 'expiryMs='],
   'tokens.expire': [(a) => a.tokens.expire(hmac, 30_000), NOT_OWNER, 'ok', 'expiryMs='],

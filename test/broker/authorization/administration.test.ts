@@ -176,13 +176,15 @@ test.each([
 )
 
 test(
-  'A broker that starts without its security settings warns that it ignores the ACLs',
+  'A broker starts without its security settings only on request, and then warns',
   secured(async ({ cluster, admin }) => {
     await grant(admin, [acl()])
     const machine = cluster.machine(1)
     await machine.stop()
     machine.settings['listeners'] = `PLAINTEXT://${machine.host}:9092`
     machine.settings['authorizer.class.name'] = ''
+    await expect(machine.start()).rejects.toThrow('lacks authorizer.class.name')
+    machine.settings['security.policy.version'] = '1'
     await machine.start()
     expect(cluster.logged('super.users')).toMatchObject([{ event: 'authorization is off' }])
   }),
