@@ -5,7 +5,7 @@
 // subject `TOPIC-value` or `TOPIC-key` has had it, and otherwise to the default one. That claim is
 // a record of the registry, and outlives the schema. A registration changes the meaning of no
 // record, so only an import or an earlier release can leave a tie.
-import { contextName, contextOf, qualified, subjectsOf, topicOf } from '../../ports/contexts.ts'
+import { contextName, contextOf, subjectsOf, topicOf } from '../../ports/contexts.ts'
 import type { State, Stored } from './state.ts'
 
 /** The reader of an id. */
@@ -21,8 +21,6 @@ export interface IdReader {
 /** Without `stored` and `refusal`, the id is unknown or its schema is gone. */
 export interface Resolved {
   readonly stored?: Stored | undefined
-  /** A subject that has it, if possible one of the reader's, or else one in which it is live. */
-  readonly owner?: string | undefined
   /** Set if a writer could have meant the same id of another context. */
   readonly isContested?: boolean
   /** Set if no subject of the reader has had the id. */
@@ -44,15 +42,7 @@ function agrees(state: State, id: number, a: string, b: string): boolean {
 
 /** Returns the schema of an id. */
 export function resolveId(state: State, reader: IdReader, id: number): Resolved {
-  const owned = (stored: Stored | undefined): Resolved => {
-    const all = [...(stored?.versions ?? [])].sort(
-      (a, b) => Number(a.isDeleted) - Number(b.isDeleted),
-    )
-    const owners = all.map(({ subject }) => subject)
-    const own = reader.subjects.map((subject) => qualified(stored?.context ?? '', subject))
-    return { stored, owner: own.find((subject) => owners.includes(subject)) ?? owners[0] }
-  }
-  if (reader.context !== null) return owned(state.byId(reader.context, id))
+  if (reader.context !== null) return { stored: state.byId(reader.context, id) }
   const claims = claimsTo(state, reader.subjects, id)
   const [own = ''] = claims
   const rivals = [...state.contexts.keys()].filter(
@@ -67,7 +57,7 @@ export function resolveId(state: State, reader: IdReader, id: number): Resolved 
   const isDoubted = claims.length === 0 ? rivals.length > 0 : rivals.includes('')
   const places = isTied || claims.length === 0 ? [own] : claims
   const [stored] = places.flatMap((context) => state.byId(context, id) ?? [])
-  return { ...owned(stored), isContested: isTied || isDoubted, isUnclaimed: claims.length === 0 }
+  return { stored, isContested: isTied || isDoubted, isUnclaimed: claims.length === 0 }
 }
 
 /**
