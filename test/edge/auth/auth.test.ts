@@ -290,7 +290,7 @@ describe('Auth rejects', () => {
     'a token without its time': () => signed({ without: 'iat' }),
     nobody: () => signed({ without: 'sub' }),
     'an empty name': () => signed({ claims: { sub: '' } }),
-    'a token that is far too long': () => signed({ claims: { junk: 'x'.repeat(20_000) } }),
+    'a token that is far too long': () => signed({ claims: { junk: 'x'.repeat(25_000) } }),
   }
 
   it.each(Object.keys(FORGED))('%s', async (name) => {

@@ -81,7 +81,7 @@ function invalidTokens(): string[] {
     ec.signed(`${head}.${part(JSON.stringify(CLAIMS).replace(/"exp":\d+/, '"exp":1e999'))}`),
     ec.token({}, { crit: ['x'], x: 1 }),
     ec.token({}, { crit: ['b64'], b64: false }),
-    ec.token({ padding: 'x'.repeat(20_000) }),
+    ec.token({ padding: 'x'.repeat(25_000) }),
     // Wrong claims under a valid signature.
     ...withClaim('iss', undefined, '', `${CLAIMS.iss}/`, CLAIMS.iss.toUpperCase(), [CLAIMS.iss]),
     ...withClaim('aud', undefined, [], '*', 'log', 'logs other', ['other'], [['logs']]),
