@@ -31,7 +31,8 @@ export function brokerGuard({ settings, image, ...deps }: AuthorizationDeps): Gu
     const fix = 'set authorizer.class.name=StandardAuthorizer and super.users=User:NAME'
     deps.telemetry.log('warn', 'authorization is off', { fix })
   } else if (!hasAdministrator(image().security, { ...rules, admitsExternal: hasUsers })) {
-    const fix = 'add a user who can log in to super.users and restart this broker'
+    const fix =
+      'add a user who can log in to super.users, raise security.policy.version and restart'
     deps.telemetry.log('warn', 'no user can administer the cluster', { fix })
   }
   const authorizer = new Authorizer(rules.policy, () => image().security)

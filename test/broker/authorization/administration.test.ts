@@ -184,8 +184,10 @@ test(
     machine.settings['listeners'] = `PLAINTEXT://${machine.host}:9092`
     machine.settings['authorizer.class.name'] = ''
     await expect(machine.start()).rejects.toThrow('lacks authorizer.class.name')
+    const before = cluster.logged('super.users').length
     machine.settings['security.policy.version'] = '1'
     await machine.start()
-    expect(cluster.logged('super.users')).toMatchObject([{ event: 'authorization is off' }])
+    const warnings = cluster.logged('super.users').slice(before)
+    expect(warnings).toMatchObject([{ event: 'authorization is off' }])
   }),
 )
