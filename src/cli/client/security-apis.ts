@@ -1,6 +1,5 @@
 // The APIs for authentication, ACLs, roles, quotas and delegation tokens. They are separate from
 // apis.ts so that other commands do not load their schemas.
-import { alterAccessRequest, alterAccessResponse } from '../../wire/access.ts'
 import {
   saslHandshakeRequest,
   saslHandshakeResponse,
@@ -37,6 +36,8 @@ import {
   alterClientQuotasResponse,
 } from '../../wire/messages/49-alter-client-quotas.ts'
 import {
+  alterAccessRequest,
+  alterAccessResponse,
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,
