@@ -1,4 +1,4 @@
-// What a person holds during and after a sign-on. The console and the command line share it.
+// The state of a pending or finished sign-on. The console and the command line share it.
 
 /** The secrets of one run of the code flow. */
 export interface Attempt {
