@@ -73,8 +73,7 @@ it('gateways share cached blocks and fetch only the head, on every runtime', asy
   expect(taken).toBeOneOf([2, 3])
   for (const runtime of ['deno', 'bun'])
     expect(await read(await start(runtime), 100)).toEqual([text, 1])
-  const warning: unknown = expect.stringMatching(/^.*Deno accepts forged X\.509.*\n$/)
-  expect(gateways.map(({ errors }) => errors)).toEqual(['', warning, ''])
+  expect(gateways.map(({ errors }) => errors)).toEqual(['', '', ''])
 })
 
 it('a hung Redis adds little latency and logs two lines', async () => {
