@@ -165,7 +165,7 @@ export async function wire(
     peers,
     supervisor,
     fileChecks,
-    compareIndexes: (replica, plan) => tables.loaded()?.comparisons.compare(replica, plan),
+    compareIndexes: tables.compareIndexes,
   })
   const overdue = (): OverdueReport | null => transactions.overdue()
   const stuck = (): OverdueReport | null => tables.stuck()

@@ -9,6 +9,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { AppendCheck } from '../../broker/append/admission.ts'
 import type { Declaration } from '../../broker/assembly/declaration.ts'
 import { onDemand, type OnDemand } from '../../broker/assembly/on-demand.ts'
+import type { ScrubDeps } from '../../broker/scrub/scrub.ts'
 import { lazy } from '../../flow/lazy.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import type { OverdueReport } from '../../wire/cluster-admin.ts'
@@ -28,6 +29,7 @@ export interface BrokerTables extends Tables, OnDemand<loaded.TableService> {
   drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
   /** Whether a batch from the intake is a put or delete. */
   isMerged(batchView: Uint8Array): boolean
+  readonly compareIndexes: ScrubDeps['compareIndexes']
   /** The indexes that cannot be updated, or null. */
   stuck(): OverdueReport | null
 }
@@ -80,6 +82,10 @@ function openTables(deps: TablesDeps): BrokerTables {
   return {
     ...tables,
     ...tables.methods('describe', 'get', 'write', 'history', 'scan', 'query', 'count'),
+    compareIndexes: (leader, plan) =>
+      isTable(leader.identity.topicId)
+        ? tables.with(({ comparisons }) => comparisons.compare(leader, plan))
+        : undefined,
     stuck() {
       const names = tables.loaded()?.replicas.stuck() ?? []
       return names.length === 0 ? null : { count: names.length, examples: names.slice(0, 3) }

@@ -7,16 +7,16 @@ import { Lab, until } from '../../../broker/harness.ts'
 
 test('a scrub finds a changed term in the file of an index, and rebuilds it', async () => {
   const lab = await Lab.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
+  const urlOf = (path: string) => `http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts${path}`
   const send = (path: string, body: unknown): Promise<Response> => {
     const headers = { 'content-type': 'application/json' }
     const init = { method: 'PUT', headers, body: JSON.stringify(body) }
-    return fetch(`http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts${path}`, init)
+    return fetch(urlOf(path), init)
   }
   try {
     expect((await send('', { partitions: 1, indexes: { n: '$' } })).ok).toBe(true)
     expect((await send('/keys/a', 'needle')).ok).toBe(true)
-    await fetch(`http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts/keys/a`)
-    const client = await lab.restart()
+    let client = await lab.client()
     const verify = async () => {
       const poll = (scrubId: number) =>
         client.call(Api.verifyReplicas, 0, { scrubId, topic: 'carts' })
@@ -28,13 +28,21 @@ test('a scrub finds a changed term in the file of an index, and rebuilds it', as
             ({ isDone }) => isDone,
           )
     }
-    await until(verify, ({ omissions, findings }) => omissions.length + findings.length === 0)
+    const verified = () =>
+      until(verify, ({ omissions, findings }) => omissions.length + findings.length === 0)
+    // A scrub waits for the index, and a stop writes the index to its file.
+    await verified()
+    client = await lab.restart()
+    expect((await fetch(urlOf('/keys/a'))).ok).toBe(true)
+    await verified()
     const names = readdirSync(lab.directory ?? '', { recursive: true, encoding: 'utf8' })
     const path = join(lab.directory ?? '', names.find((name) => name.endsWith('.db')) ?? '')
     const file = readFileSync(path)
+    expect(file.includes('\x05needle')).toBe(true)
     file.write('N', file.lastIndexOf('\x05needle') + 1)
     writeFileSync(path, file, { flag: 'r+' })
-    expect((await verify()).findings).toMatchObject([{ state: 'repairing', reason: /SQLite/ }])
+    const findings = [{ state: 'repairing', reason: expect.stringContaining('SQLite') }]
+    expect(await verify()).toMatchObject({ findings, omissions: [] })
     const after = await until(verify, ({ omissions }) => omissions.length === 0)
     expect(after.findings).toEqual([])
   } finally {
