@@ -327,7 +327,11 @@ export class TieredUpstream implements Upstream {
       if (error instanceof OperatingError && error.kind === 'refused') this.#names.clear()
       if (signal?.aborted === true || !isUnavailable(error)) throw error
       this.#brokersMayBeDown = error instanceof OperatingError
-      return fallback(error)
+      // The bucket lags, so only the brokers can say that a partition does not exist.
+      return fallback(error).catch((other: unknown) => {
+        const code = other instanceof KafkaError && other.code
+        throw code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? error : other
+      })
     }
   }
 }

@@ -80,6 +80,16 @@ describe('TieredUpstream', () => {
     expect(read).toMatchObject({ nextOffset: stage.end, end: stage.end + PER_BATCH })
   })
 
+  test('asks for a retry if only the absent brokers can know a partition', async () => {
+    await stage.stop()
+    const added = { ...ORDERS, partition: 9 }
+    const retry = { kind: 'retry' }
+    const asked = { from: 0, bytesMax: 1, waitMs: 0 }
+    await expect(upstream.read(added, asked)).rejects.toMatchObject(retry)
+    await expect(upstream.bounds(added)).rejects.toMatchObject(retry)
+    await expect(upstream.offsetAt(added, 0)).rejects.toMatchObject(retry)
+  })
+
   test('reads the whole archive without brokers and fails past its end', async () => {
     await stage.append()
     const asked = { bytesMax: 1, waitMs: 0 }
