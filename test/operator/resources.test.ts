@@ -246,3 +246,14 @@ test("a user's Secret logs in, at whichever request the operator was killed", as
   }
   expect(await settled()).not.toContain('user-')
 })
+
+test('a resource revokes its user, and an event names a login that outlives one', async () => {
+  const left = await create('User', 'left', { authentication: 'external' })
+  const ended = await create('User', 'ended', { authentication: 'certificate', revoked: true })
+  await settled()
+  for (const user of [left, ended]) await kube.delete(user)
+  await settled()
+  expect(await stage.ok('user revoked')).toContain('User:ended')
+  const events = JSON.stringify(await kube.list(core('Event')))
+  expect(events.match(/user revoke \w+/g)).toEqual(['user revoke left'])
+})

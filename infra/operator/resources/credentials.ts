@@ -130,6 +130,7 @@ export async function provide(
   const { name } = object.metadata
   if (user === home.user || user === 'gateway')
     throw new Error(`The user ${user} belongs to the cluster itself; choose another name`)
+  if (resource.kind === 'User' && resource.spec.revoked) return { resource }
   if (method === 'external' || password?.secretKeyRef?.name === name) return { resource }
   const secret = await home.kube.get(SECRET, name)
   const isGenerated = method === 'password' && password === undefined

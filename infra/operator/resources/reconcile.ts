@@ -168,6 +168,8 @@ async function applyAll(
       .join(', ')
     if (labels) await announce(kube, object, { reason, message: labels })
   }
+  for (const [{ type, name }, why] of plan.kept)
+    if (type === 'login') await announce(kube, cluster, failure(`${name} has no resource; ${why}`))
   // A deletion has no resource, so its fault has no owner.
   if (!faultsOf.has('')) await tell(cluster, '', 'Deleted')
   else await announce(kube, cluster, failure(textOf(faultsOf.get('') ?? [])))

@@ -5,6 +5,7 @@
 //   1. It is an ACL or a member, and a resource gives that list in full.
 //   2. It was a part of a resource that still exists, such as a user's quota or password.
 //   3. The run prunes, and one of its owners created this very item.
+import { commandLine } from '../shell.ts'
 import type { Wanted } from './items.ts'
 import {
   keyOf,
@@ -126,6 +127,13 @@ export function diff(
     if (declared.has(key)) continue
     const { type, name, list = '' } = state
     const all = ledger.get(key) ?? []
+    if (type === 'login') {
+      const remedy = commandLine('stratalog', 'user', 'revoke', name)
+      const isLeft = all.every(policy.covers) && !declared.has(keyOf({ type: 'user', name }))
+      if (isLeft && state.fields['revoked'] === undefined)
+        kept.push([state, `its certificate or token works until you run: ${remedy}`])
+      continue
+    }
     const named = all.filter(policy.covers)
     // The operator revokes a deleted resource's login, whoever has set it.
     const covered = named.filter((claim) => isFor(claim, state) || (type === 'user' && policy.owns))

@@ -12,6 +12,7 @@ import { codeOf } from '../../security/acl/names.ts'
 import { aclFault, roleChangeFault, whyUnmatchable } from '../../security/acl/validation.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
 import { linkFields } from './drivers/links.ts'
+import { REVOKED } from './drivers/logins.ts'
 import type { Rule, SecretRef, Spec } from './kinds.ts'
 import { keyOf, type Fields, type Item, type Sources, type Type } from './model.ts'
 import { suggestion, type Fault, type Path, type Resource } from './resource.ts'
@@ -131,6 +132,11 @@ class Translator {
         const { userName = name, authentication = 'password' } = spec
         const user = authentication === 'certificate' ? await certificateUser(userName) : userName
         this.#rights(user, spec, ['acls'])
+        if (spec.revoked) {
+          this.#add('login', user, () => ['revoked'], { fields: REVOKED })
+          return
+        }
+        if (authentication !== 'password') this.#outsideLogin(user)
         return this.#login(userName, authentication === 'password', spec.password, ['password'])
       }
       case 'KafkaUser': {
@@ -140,6 +146,7 @@ class Translator {
         if (quotas?.controllerMutationRate !== undefined)
           this.#note('warnings', ['quotas', 'controllerMutationRate'], 'this quota is not enforced')
         this.#rights(user, { acls: authorization?.acls, quotas }, ['authorization', 'acls'])
+        if (type !== 'scram-sha-512') this.#outsideLogin(user)
         const path = ['authentication', 'password']
         return this.#login(name, type === 'scram-sha-512', password?.valueFrom, path)
       }
@@ -279,6 +286,11 @@ class Translator {
     if (quotas !== undefined) this.#quota({ user, ...quotas }, ['quotas'])
   }
 
+  /** Records a user whose credential the cluster does not hold. A revocation of it stays. */
+  #outsideLogin(user: string): void {
+    this.#add('login', user, () => [], { defaults: { revoked: null } })
+  }
+
   async #login(
     user: string,
     hasPassword: boolean,
@@ -365,8 +377,8 @@ export async function wantedBy(
   const seen = new Map<string, Item>()
   for (const item of wanted.items) {
     const { type, name, resource } = item
-    // These have no fields, so two declarations cannot disagree.
-    if (type === 'acl' || type === 'member') continue
+    // Two declarations of these cannot undo each other.
+    if (type === 'acl' || type === 'member' || type === 'login') continue
     const key = keyOf({ type, name: (type === 'topic' && collisionKey(name)) || name })
     const first = seen.get(key)
     if (first === undefined) seen.set(key, item)

@@ -82,6 +82,7 @@ export const SPECS = {
     userName: ownName,
     authentication: z.enum(['password', 'certificate', 'external']).optional(),
     password: secret.optional().describe('Without it, a new user gets a random password.'),
+    revoked: z.boolean().optional().describe('Ends all access of the user, as `user revoke` does.'),
     acls: allRules.optional(),
     quotas: z.strictObject(rates).optional(),
   }),

@@ -8,7 +8,19 @@ import type { SecretRef } from './kinds.ts'
 import type { Path, Resource } from './resource.ts'
 
 /** The types in the order of their creation. A user can log in only once its limits exist. */
-export const TYPES = ['topic', 'schema', 'group', 'quota', 'acl', 'member', 'user', 'link'] as const
+export const CREATED = [
+  'topic',
+  'schema',
+  'group',
+  'quota',
+  'acl',
+  'member',
+  'user',
+  'link',
+] as const
+
+/** A login is a name's access by any credential. It always exists, and files can only revoke it. */
+export const TYPES: readonly ['login', ...typeof CREATED] = ['login', ...CREATED]
 
 /** The field that stands for an item's secret. */
 export const SECRET_FIELD = 'credentials'

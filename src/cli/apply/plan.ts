@@ -19,11 +19,12 @@ import {
 } from './diff.ts'
 import { batches } from './drivers/batches.ts'
 import { links } from './drivers/links.ts'
+import { lockedOut, logins } from './drivers/logins.ts'
 import { acls, members, quotas } from './drivers/rights.ts'
 import { schemas } from './drivers/schemas.ts'
 import { groups } from './drivers/settings.ts'
 import { isUnwritten, topics } from './drivers/topics.ts'
-import { certificateUsers, revokedUsers, users } from './drivers/users.ts'
+import { certificateUsers, users } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readClaims, replaceClaims } from './ledger.ts'
 import { keyOf, TYPES, UNFINISHED } from './model.ts'
@@ -32,6 +33,7 @@ import { isPaused, isUnmanaged, type Fault, type Origin, type Resource } from '.
 
 /** The driver of each type. */
 export const DRIVERS: Readonly<Record<Type, Driver>> = {
+  login: logins,
   topic: topics,
   schema: schemas,
   group: groups,
@@ -130,7 +132,6 @@ export async function makePlan(
     passwordless: new Map([...declared.passwordless].filter(([, resource]) => isUsed(resource))),
     paused: new Set(paused.items.map(keyOf)),
   }
-  warnings.push(...(await revokedUsers(cluster.client, wanted.passwordless)))
   const frozen = new Set(all.filter((one) => !isUsed(one)).map(parentOf))
   const covers = (claim: Claim): boolean => options.covers(claim) && !frozen.has(claim.parent)
 
@@ -146,6 +147,7 @@ export async function makePlan(
   const claims = ledger ?? []
   const recorded = claims.filter(covers)
   const { states, fingerprints } = await observe(cluster, wanted, recorded)
+  warnings.push(...lockedOut(wanted.items, states))
   // The operator does not ask who has created a topic.
   const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, states)
   const observed = { states, fingerprints, unwritten, claims }
@@ -169,7 +171,8 @@ export async function makePlan(
   const next = [...difference.claims, ...released.map((one) => ({ ...one, isOwn: false }))]
   // Files that match an unmanaged cluster leave no trace in it, unless they may revoke access.
   const needsLedger =
-    options.owns !== undefined || next.some(({ type }) => RULES.has(type) || type === 'user')
+    options.owns !== undefined ||
+    next.some(({ type }) => RULES.has(type) || /user|login/.test(type))
   const isTraceless = claims.length + changes.length === 0 && !needsLedger
   const kept = ledger === null || isTraceless ? null : [...recorded, ...released]
   return { ...difference, claims: next, changes, faults, warnings, refused, recorded: kept }

@@ -12,7 +12,7 @@ import { oneOf } from '../values.ts'
 import { readCopies } from './drivers/links.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
 import { fileSources, PIPE, readFiles, type FileSet } from './files.ts'
-import { TYPES, type Change, type Cluster, type Edit, type State } from './model.ts'
+import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
 import { carryOut, DRIVERS, labelOf, makePlan, type Options, type Plan } from './plan.ts'
 import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
 
@@ -165,10 +165,10 @@ export function exportFiles(
   io: Io,
   flags: ListingFlags & { readonly only?: string },
 ): Promise<void> {
-  const only = flags.only?.split(',').map((type) => oneOf(TYPES, type.trim(), '--only'))
+  const only = flags.only?.split(',').map((type) => oneOf(CREATED, type.trim(), '--only'))
   return withCluster(flags, io, async (cluster) => {
     let states: State[] = []
-    for (const type of new Set(only ?? TYPES)) {
+    for (const type of new Set(only ?? CREATED)) {
       // A cluster without schemas needs no --url.
       const hasRegistry = states.some(({ fields }) => fields[REGISTRY_SETTING] === 'true')
       if (type === 'schema' && only === undefined && !hasRegistry) continue

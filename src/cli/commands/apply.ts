@@ -2,7 +2,7 @@
 import { Command } from 'commander'
 import type { ApplyFlags } from '../apply/run.ts'
 import type { Io } from '../io.ts'
-import { TYPES } from '../apply/model.ts'
+import { CREATED } from '../apply/model.ts'
 import { urlOption, withListing, type ListingFlags } from './common.ts'
 
 /** The `apply` command. */
@@ -29,6 +29,6 @@ export function exportCommand(io: Io): Command {
   return withListing(new Command('export'))
     .addOption(urlOption())
     .description('print topics, users, rights and schemas as files for apply')
-    .option('--only <type,...>', TYPES.join(', '))
+    .option('--only <type,...>', CREATED.join(', '))
     .action(async (flags: ListingFlags) => (await import('../apply/run.ts')).exportFiles(io, flags))
 }

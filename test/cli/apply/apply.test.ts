@@ -451,3 +451,20 @@ test('a topic keeps its storage.mode until a file names another', async () => {
     expect(await modes()).toEqual([mode])
   }
 })
+
+test('a user without a password is revoked on request, and never admitted', async () => {
+  const user = (revoked: boolean) =>
+    resource('User', 'carded', { authentication: 'certificate', revoked })
+  const printed = async () => (await stage.run(line('--prune --yes'))).err
+  save(user(false))
+  await apply()
+  save('')
+  expect(await printed()).toContain('works until you run: stratalog user revoke carded')
+  save(user(true))
+  expect(await apply()).toContain('~ login carded')
+  save(user(false))
+  expect(await printed()).toContain('revoked until you run: stratalog user admit User:carded')
+  save('')
+  expect(await printed()).not.toContain('carded')
+  expect(await stage.ok('user revoked')).toContain('User:carded')
+})

@@ -16,7 +16,17 @@ const SECONDS_MAX = 5
 const PLACES = [...BROKERS, 'gateway'] as const
 const POLL = { interval: 100, timeout: 20_000 }
 const READ = 'GET /v1/topics/t/partitions/0/records'
-const USERS = ['deleted', 'revoked', 'http', 'kafka', 'pruned', 'leaked', 'keyed', 'moved']
+const USERS = [
+  'deleted',
+  'revoked',
+  'http',
+  'kafka',
+  'pruned',
+  'marked',
+  'leaked',
+  'keyed',
+  'moved',
+]
 const site = new Site()
 
 /** The responses that end by themselves with their credential. */
@@ -192,6 +202,15 @@ test.each([
     () => {
       site.stage.write('pruned.yaml', `${HEAD} Topic\nmetadata: { name: left }`)
       return site.stage.ok('apply ~/pruned.yaml --prune --yes')
+    },
+  ],
+  [
+    '`revoked` in a file',
+    'marked',
+    async () => {
+      const user = `${HEAD} User\nmetadata: { name: marked }\nspec: { revoked: true }`
+      site.stage.write('marked.yaml', user)
+      await site.stage.ok('apply ~/marked.yaml')
     },
   ],
 ])('%s ends every credential on every path', async (_, user, revoke) => {

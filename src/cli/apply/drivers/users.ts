@@ -4,12 +4,10 @@ import { randomBytes } from 'node:crypto'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { createHashing } from '../../../platform/hashing.ts'
-import { userPrincipal } from '../../../security/identity.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
 import { UserCondition } from '../../../wire/users.ts'
-import { revokedSubjects } from '../../client/access.ts'
 import { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
@@ -17,10 +15,8 @@ import {
   describeUserScramCredentials,
 } from '../../client/security-apis.ts'
 import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
-import { commandLine } from '../../shell.ts'
 import type { CertificateUser } from '../items.ts'
 import type { Change, Cluster, Driver, Run, State } from '../model.ts'
-import type { Fault, Resource } from '../resource.ts'
 import { inOrder, send, type Outcome } from './batches.ts'
 
 const MAPPING = 'ssl.principal.mapping.rules'
@@ -104,27 +100,6 @@ async function setPasswords(
     }
     await send({ ...run, fail }, [...due], request, { doneCode: ErrorCode.DUPLICATE_RESOURCE })
   }
-}
-
-/** Warns of declared users whose login is revoked. Only an administrator may revive old ones. */
-export async function revokedUsers(
-  client: Client,
-  passwordless: ReadonlyMap<string, Resource>,
-): Promise<Fault[]> {
-  if (passwordless.size === 0) return []
-  const revoked = new Set(
-    await revokedSubjects(client).catch((error: unknown) => {
-      if (error instanceof KafkaError) return []
-      throw error
-    }),
-  )
-  return [...passwordless].flatMap(([name, { origin }]) => {
-    const subject = [name, `CN=${name}`].map(userPrincipal).find((one) => revoked.has(one))
-    if (subject === undefined) return []
-    const remedy = commandLine('stratalog', 'user', 'admit', subject)
-    const message = `${subject} is revoked until you run: ${remedy}`
-    return { origin, path: [], message }
-  })
 }
 
 /** Users that have a password. Each gets both SCRAM mechanisms. */
