@@ -1,6 +1,6 @@
 // Takes one step of ca-steps.ts in a cluster's folder. It needs no key of an old CA, so it also
 // replaces one whose key is lost. Certificates of other CAs stay as they are.
-import { X509Certificate } from 'node:crypto'
+import type { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -13,7 +13,7 @@ import type { CaKind, CaStep, Replacement } from './ca-steps.ts'
 import { createCa, issue, readBrokers, readReplacement, type FolderOptions } from './folder.ts'
 import { brokerFolder } from './plan.ts'
 import { replaceFile } from './private-files.ts'
-import { keepReplaced } from './replaced.ts'
+import { firstCertificate, keepReplaced } from './replaced.ts'
 
 /** The choices of one step. */
 export interface StepOptions extends FolderOptions {
@@ -28,12 +28,9 @@ const LEAVES = { 'broker.pem': 'broker', 'gateway.pem': 'broker', 'client.pem': 
 const read = (path: string): Promise<string> => readText(path, 'the file')
 
 async function readCertificate(path: string): Promise<X509Certificate> {
-  const text = await read(path)
-  try {
-    return new X509Certificate(text)
-  } catch (cause) {
-    throw new UsageError(`${path} holds no certificate; restore it from a backup`, { cause })
-  }
+  const certificate = await firstCertificate(path)
+  if (certificate !== null) return certificate
+  throw new UsageError(`${path} holds no certificate; restore it from a backup`)
 }
 
 async function listFolders(dir: string): Promise<string[]> {

@@ -10,6 +10,7 @@ import { parse, stringify } from 'yaml'
 import { must } from '../../base/assert.ts'
 import { UsageError } from '../../base/errors.ts'
 import { loadSettings } from '../../config/load.ts'
+import { ENCRYPTED_ONLY } from '../../encryption/key-list.ts'
 import { isLoopback } from '../../peer/internal-listener.ts'
 import { createCrypto } from '../../platform/crypto.ts'
 import { createHashing } from '../../platform/hashing.ts'
@@ -89,6 +90,7 @@ export async function createFolder(plan: ClusterPlan & FolderOptions): Promise<s
   checkName(user)
   const [brokerCa, clientCa] = await Promise.all([createCa('broker'), createCa('client')])
   const password = randomSecret()
+  const keyList = [randomSecret(), ...(plan.encryptedOnly === true ? [ENCRYPTED_ONLY] : [])]
   const shared = {
     'ca.crt': brokerCa.cert,
     'client-ca.crt': clientCa.cert,
@@ -96,7 +98,7 @@ export async function createFolder(plan: ClusterPlan & FolderOptions): Promise<s
     'cluster.key': `${randomSecret()}\n`,
     'token.key': `${randomSecret()}\n`,
     'audit.key': `${randomSecret()}\n`,
-    ...(plan.encrypt === true && { 'encryption.key': `${randomSecret()}\n` }),
+    ...(plan.encrypt === true && { 'encryption.key': `${keyList.join('\n')}\n` }),
   }
   const folders: Record<string, Tree> = {}
   let expires = ''

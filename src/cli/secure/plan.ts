@@ -27,6 +27,7 @@ export interface ClusterPlan {
   readonly admin: string
   readonly store?: string
   readonly encrypt?: boolean
+  readonly encryptedOnly?: boolean
 }
 
 /** The name of the settings file in a broker's folder. */

@@ -203,8 +203,9 @@ test('a broker of a secure cluster moves to another host with its records', asyn
   }
 }, 90_000)
 
-test('moved folders work alone, and --encrypt leaves no plain record on disk', async () => {
-  await stage.init('--encrypt')
+test('moved folders work alone, and encryption leaves no plain record on disk', async () => {
+  await stage.init('--encrypted-only')
+  expect(stage.read('secure/broker-1/encryption.key')).toMatch(/^\S{43,}\nencrypted-only\n$/)
   for (const name of ['broker-1', 'admin'])
     renameSync(stage.path(`secure/${name}`), stage.path(name))
   rmSync(stage.path('secure'), { recursive: true })

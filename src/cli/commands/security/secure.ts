@@ -37,6 +37,7 @@ interface InitFlags extends BrokerFlags {
   readonly admin: string
   readonly store?: string
   readonly encrypt?: true
+  readonly encryptedOnly?: true
 }
 
 interface ReplaceFlags extends FolderFlags {
@@ -46,6 +47,7 @@ interface ReplaceFlags extends FolderFlags {
 }
 
 const DAYS = { min: 1, max: 3650 }
+const ENCRYPTED_ONLY_HELP = 'like --encrypt, for a new bucket: refuse all plaintext in it'
 const SAN_HELP =
   "another name for the certificates, such as a load balancer's or *.DOMAIN; repeatable"
 
@@ -90,6 +92,7 @@ function initCommand(io: Io): Command {
     .option('--admin <name>', 'name of the super user', 'admin')
     .option('--store <url>', 'object store that the brokers share')
     .option('--encrypt', 'also encrypt the data directories and the bucket')
+    .addOption(new Option('--encrypted-only', ENCRYPTED_ONLY_HELP).implies({ encrypt: true }))
     .action(async (flags: InitFlags) => {
       const { dir, admin } = flags
       const length = wholeNumber(flags.brokers ?? '1', '--brokers', { min: 1, max: 100 })
