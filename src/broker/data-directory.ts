@@ -6,19 +6,20 @@ import { OperatingError, asError, isDamage } from '../base/errors.ts'
 import { MiB } from '../base/units.ts'
 import type { MemberState, MemberStore } from '../cluster/member/member-state.ts'
 import { parseMemberState } from '../cluster/member/member-state.ts'
-import { repairDirectoryKeys } from '../log/encrypted/directory-keys.ts'
+import { lazy } from '../flow/lazy.ts'
+import {
+  KEYS_FILE,
+  readDirectoryKeys,
+  repairDirectoryKeys,
+  type DirectoryKeys,
+} from '../log/encrypted/directory-keys.ts'
 import { reclaimJournalSpace } from '../log/journal/reclaim-space.ts'
 import { STOP_FILE_PATH } from '../log/journal/stop-file.ts'
 import type { Disk } from '../ports/disk.ts'
 import { TwinFile, parseObject, parseTwin, readIfPresent, twinOf } from '../flow/twin-file.ts'
 import type { DiskEncryption } from './security/disk-encryption.ts'
-import {
-  activateKeys,
-  checkKeys,
-  decryptedView,
-  encryptExistingFiles,
-  tableKeyOf,
-} from './security/disk-encryption.ts'
+
+const encrypting = lazy(() => import('./security/disk-encryption.ts'))
 
 const NAME = 'meta.json'
 /** This file identifies an Apache Kafka log directory. */
@@ -143,10 +144,14 @@ export class DataDirectory implements MemberStore {
     const found = await checkKeys(disk, encryption, meta?.format === FORMAT_ENCRYPTED)
     // During a conversion, either view would mistake some live journal files for unused ones.
     if (meta !== null && found?.state !== 'converting') {
-      const view = found !== null && encryption ? decryptedView(disk, encryption, found) : disk
+      const view =
+        found !== null && encryption
+          ? (await encrypting()).decryptedView(disk, encryption, found)
+          : disk
       await reclaimJournalSpace(view, meta.clean, START_BYTES)
     }
     if (encryption?.isEnabled !== true) return
+    const { activateKeys, decryptedView, encryptExistingFiles, tableKeyOf } = await encrypting()
     const keys = await activateKeys(disk, encryption, found)
     const damaged = await repairDirectoryKeys(disk)
     if (damaged !== null) this.repaired.push(damaged)
@@ -322,4 +327,28 @@ function check(meta: DirectoryMeta, owner: DirectoryOwner): void {
         'another --data-dir, or leave --cluster-id out',
     )
   }
+}
+
+/** Returns the directory's keys, or null. It only reads, so a wrong key changes nothing. */
+async function checkKeys(
+  disk: Disk,
+  encryption: DiskEncryption | undefined,
+  isMarkedEncrypted: boolean,
+): Promise<DirectoryKeys | null> {
+  const found = await readDirectoryKeys(disk, encryption?.keyring ?? null)
+  if (found === null && isMarkedEncrypted) {
+    throw new OperatingError(
+      'refused',
+      `The data directory is encrypted, but its ${KEYS_FILE} is missing: restore that file from ` +
+        'a backup, or start with an empty directory',
+    )
+  }
+  if (found !== null && encryption?.isEnabled === false) {
+    throw new OperatingError(
+      'refused',
+      'The data directory is encrypted, and that cannot be undone: remove ' +
+        'encryption.disk.enable=false, or start with an empty directory',
+    )
+  }
+  return found
 }

@@ -1,11 +1,10 @@
 // Stratalog's own APIs on the Kafka listener. The `cluster` commands use them where Kafka has no
 // API. They have Kafka's framing and headers, and keys far above Kafka's. ApiVersions omits them,
 // because some clients fail on unknown keys. Add new fields as tagged fields.
+import { alterAccessRequest, alterAccessResponse } from './access.ts'
 import { diagnosticsFields, type Diagnostics } from './diagnostics.ts'
 import { linksRequest, linksResponse } from './links.ts'
 import {
-  alterAccessRequest,
-  alterAccessResponse,
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,

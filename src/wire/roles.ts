@@ -1,7 +1,6 @@
 // DescribeRoles and AlterRoles, which list and change the members of roles. Like the APIs in
 // cluster-admin.ts, they are Stratalog's own and are not advertised. A role's grants are ordinary
-// ACLs, so Kafka's ACL APIs manage those. AlterAccess revokes or admits a principal.
-import type { Reach } from '../ports/admin/security.ts'
+// ACLs, so Kafka's ACL APIs manage those.
 import type { Field, Schema } from './schema.ts'
 
 interface Member {
@@ -71,29 +70,4 @@ export const alterRolesResponse: Schema<AlterRolesResponse> = {
   name: 'AlterRolesResponse',
   ...ALTER_ROLES,
   fields: [['results', '[]struct', { fields: resultFields }]],
-}
-
-const ALTER_ACCESS = { key: 1006, min: 0, max: 0, flexibleFrom: 0 }
-
-/** AlterAccessRequest, version 0. See `AccessChange`. */
-export const alterAccessRequest: Schema<{ readonly action: string; readonly subject: string }> = {
-  name: 'AlterAccessRequest',
-  ...ALTER_ACCESS,
-  fields: [
-    ['action', 'string'],
-    ['subject', 'string'],
-  ],
-}
-
-/** AlterAccessResponse, version 0. */
-export const alterAccessResponse: Schema<
-  Reach & { readonly errorCode: number; readonly errorMessage: string | null }
-> = {
-  name: 'AlterAccessResponse',
-  ...ALTER_ACCESS,
-  fields: [
-    ['errorCode', 'int16'],
-    ['errorMessage', 'string', { nullFrom: 0, default: null }],
-    ['unconfirmed', '[]int32'],
-  ],
 }

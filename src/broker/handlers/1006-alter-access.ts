@@ -2,7 +2,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { ACCESS_ACTIONS } from '../../ports/admin/security.ts'
-import { alterAccessRequest, alterAccessResponse } from '../../wire/roles.ts'
+import { alterAccessRequest, alterAccessResponse } from '../../wire/access.ts'
 import { defineAdminApi, type Api } from './shared/api.ts'
 
 /** The AlterAccess API. */

@@ -1,14 +1,10 @@
-// Decides whether a data directory is encrypted, and prepares it: creates its keys, encrypts its
-// existing files and follows a change of the master key. The checks only read, so a start with a
-// wrong or missing key changes nothing.
+// Prepares an encrypted data directory: creates its keys, encrypts its existing files and follows a
+// change of the master key. Only a broker with a key loads this file.
 import { must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
 import { GiB } from '../../base/units.ts'
 import type { Keyring } from '../../encryption/keyring.ts'
 import { convertDirectory } from '../../log/encrypted/convert.ts'
 import {
-  KEYS_FILE,
-  readDirectoryKeys,
   saveDirectoryKeys,
   withNewKey,
   type DirectoryKeys,
@@ -28,30 +24,6 @@ export interface DiskEncryption {
   readonly telemetry: Telemetry
   /** Interrupts the encryption of existing files. */
   readonly signal?: AbortSignal | undefined
-}
-
-/** Returns the directory's keys, or null if it has none. Throws if this broker cannot use it. */
-export async function checkKeys(
-  disk: Disk,
-  encryption: DiskEncryption | undefined,
-  isMarkedEncrypted: boolean,
-): Promise<DirectoryKeys | null> {
-  const found = await readDirectoryKeys(disk, encryption?.keyring ?? null)
-  if (found === null && isMarkedEncrypted) {
-    throw new OperatingError(
-      'refused',
-      `The data directory is encrypted, but its ${KEYS_FILE} is missing: restore that file from ` +
-        'a backup, or start with an empty directory',
-    )
-  }
-  if (found !== null && encryption?.isEnabled === false) {
-    throw new OperatingError(
-      'refused',
-      'The data directory is encrypted, and that cannot be undone: remove ' +
-        'encryption.disk.enable=false, or start with an empty directory',
-    )
-  }
-  return found
 }
 
 /** Returns the plaintext view of a directory. */

@@ -1,5 +1,6 @@
 // The APIs for authentication, ACLs, roles, quotas and delegation tokens. They are separate from
 // apis.ts so that other commands do not load their schemas.
+import { alterAccessRequest, alterAccessResponse } from '../../wire/access.ts'
 import {
   saslHandshakeRequest,
   saslHandshakeResponse,
@@ -36,8 +37,6 @@ import {
   alterClientQuotasResponse,
 } from '../../wire/messages/49-alter-client-quotas.ts'
 import {
-  alterAccessRequest,
-  alterAccessResponse,
   alterRolesRequest,
   alterRolesResponse,
   describeRolesRequest,

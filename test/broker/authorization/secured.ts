@@ -1,6 +1,7 @@
 // A simulated broker with SASL and an authorizer, and clients that have logged in to it.
 import { pbkdf2Sync } from 'node:crypto'
 import type { Acl } from '../../../src/security/acl/acl.ts'
+import { alterAccessRequest, alterAccessResponse } from '../../../src/wire/access.ts'
 import * as own from '../../../src/wire/cluster-admin.ts'
 import { linksRequest, linksResponse } from '../../../src/wire/links.ts'
 import * as roles from '../../../src/wire/roles.ts'
@@ -20,7 +21,7 @@ export const Api = {
   alterCluster: { request: own.alterClusterRequest, response: own.alterClusterResponse },
   verifyReplicas: { request: verifyReplicasRequest, response: verifyReplicasResponse },
   links: { request: linksRequest, response: linksResponse },
-  alterAccess: { request: roles.alterAccessRequest, response: roles.alterAccessResponse },
+  alterAccess: { request: alterAccessRequest, response: alterAccessResponse },
   describeRoles: { request: roles.describeRolesRequest, response: roles.describeRolesResponse },
   alterRoles: { request: roles.alterRolesRequest, response: roles.alterRolesResponse },
 }
