@@ -85,7 +85,7 @@ export const SECURITY: Descriptions<types.SecurityRoutes> = {
   'POST /v1/admin/revocations': {
     summary: 'End or restore the access of User:NAME, or of the certificate Key:SHA256',
     body: object<types.AccessChange>({ action: choice(...ACCESS_ACTIONS), subject: NAME }),
-    response: object<types.Reach>({ unconfirmed: list(INTEGER) }),
+    response: object<types.AccessResult>({ isUnknown: FLAG, unconfirmed: list(INTEGER) }),
   },
   'GET /v1/admin/roles': {
     summary: 'List the members of roles',

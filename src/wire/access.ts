@@ -1,6 +1,6 @@
 // AlterAccess ends or restores the access of a user or a certificate. Like the APIs in
 // cluster-admin.ts, it is Stratalog's own and is not advertised.
-import type { Reach } from '../ports/admin/security.ts'
+import type { AccessResult } from '../ports/admin/security.ts'
 import type { Schema } from './schema.ts'
 
 const ALTER_ACCESS = { key: 1006, min: 0, max: 0, flexibleFrom: 0 }
@@ -17,12 +17,13 @@ export const alterAccessRequest: Schema<{ readonly action: string; readonly subj
 
 /** AlterAccessResponse, version 0. */
 export const alterAccessResponse: Schema<
-  Reach & { readonly errorCode: number; readonly errorMessage: string | null }
+  AccessResult & { readonly errorCode: number; readonly errorMessage: string | null }
 > = {
   name: 'AlterAccessResponse',
   ...ALTER_ACCESS,
   fields: [
     ['errorCode', 'int16'],
+    ['isUnknown', 'bool'],
     ['errorMessage', 'string', { nullFrom: 0, default: null }],
     ['unconfirmed', '[]int32'],
   ],

@@ -89,8 +89,9 @@ export class TokenAdmin {
   ): Promise<Token> {
     const { access } = this.#actor
     const { tokens } = this.#actor.authentication
-    const requester = access.identity.principal
-    const principals = { owner: textOf(owner), requester, renewers: renewers.map(textOf) }
+    const { principal: requester, certificateKey = [] } = access.identity
+    const bound = renewers.map(textOf).concat(certificateKey)
+    const principals = { owner: textOf(owner), requester, renewers: bound }
     if (principals.owner !== requester) demandGuarded(this.#actor)
     const ownerError = (): number | null =>
       access.denial(Operation.CREATE_TOKENS, ResourceType.USER, principals.owner)?.errorCode ??

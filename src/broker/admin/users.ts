@@ -6,11 +6,14 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
 import { alterCredentials, type CredentialRules } from '../../cluster/security/credentials.ts'
+import { isNamed } from '../../cluster/security/revocations.ts'
 import { revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
-import type { AccessChange, Reach } from '../../ports/admin/security.ts'
+import { httpAccess } from '../../config/security/http.ts'
+import type { AccessChange, AccessResult } from '../../ports/admin/security.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import { Operation } from '../../security/acl/acl.ts'
+import { KEY_PREFIX } from '../../security/identity.ts'
 import {
   credentialOf,
   saltingProblem,
@@ -198,18 +201,27 @@ export class UserAdmin {
   }
 
   /** Ends or restores the access of a user or a key. Needs Alter on the cluster. */
-  async alterAccess(change: AccessChange): Promise<Reach> {
+  async alterAccess(change: AccessChange): Promise<AccessResult> {
     this.#demandAlter()
-    const { access, authentication, controller } = this.#actor
+    const { access, authentication, controller, image, settings } = this.#actor
+    const { principal, certificateKey } = access.identity
     const { action, subject } = change
-    if (action === 'revoke' && subject === access.identity.principal) {
+    if (action === 'revoke' && (subject === principal || subject === certificateKey)) {
       const text = 'You cannot revoke yourself. Log in as another administrator.'
       throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
     }
+    if (action === 'revoke' && httpAccess(settings.read) === null) {
+      const text =
+        'This broker has no authentication, so gateways learn no revocation from it. Remove the ' +
+        "key or the issuer from each gateway's auth file."
+      throw new KafkaError(ErrorCode.SECURITY_DISABLED, text)
+    }
+    const isUnknown =
+      action === 'revoke' && !subject.startsWith(KEY_PREFIX) && !isNamed(image(), subject)
     const work = controller.alterAccess(change, authentication.credentialRules())
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])
-    return authentication.sessions.reach()
+    return { ...(await authentication.sessions.reach()), isUnknown }
   }
 
   #demandAlter(): void {

@@ -1,5 +1,6 @@
 // DescribeDelegationToken (KIP-48) lists tokens with their HMACs.
 // v2 flexible · v3 the requester (KIP-373).
+import { KEY_PREFIX } from '../../security/identity.ts'
 import {
   describeDelegationTokenRequest,
   describeDelegationTokenResponse,
@@ -24,7 +25,7 @@ export const describeDelegationTokenApi: Api = defineAdminApi({
       maxTimestamp: token.maxMs,
       tokenId: token.tokenId,
       hmac: token.hmac,
-      renewers: token.renewers.map(namedUser),
+      renewers: token.renewers.filter((one) => !one.startsWith(KEY_PREFIX)).map(namedUser),
     })),
   }),
   failure: (_, { errorCode }) => ({ errorCode }),

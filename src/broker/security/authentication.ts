@@ -141,6 +141,7 @@ export class Authentication implements Authenticator {
       decoyKey: newDecoyKey(crypto),
       superUsers: accessPolicy(settings).superUsers.map(principalName),
       mechanisms: acceptsAll ? SCRAM_MECHANISMS.map(({ name }) => name) : enabled,
+      keepsAccess: false,
     }
   }
 

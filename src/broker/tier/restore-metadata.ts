@@ -8,6 +8,7 @@ import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { inheritedRetryId } from '../../cluster/links/retries.ts'
 import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
 import { continued, originsOf } from '../../cluster/links/writers.ts'
+import { POLICY_PROPERTY } from '../../cluster/security/policies.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { SUCCESSOR_PROPERTY } from '../../cluster/links/successors.ts'
@@ -174,6 +175,7 @@ function restoredRecord(
       if (record.ownerId === PROPERTY_OWNER && record.name.startsWith(SUCCESSOR_PROPERTY)) {
         return { ...record, value: idOf(record.value ?? '') }
       }
+      if (record.ownerId === PROPERTY_OWNER && record.name === POLICY_PROPERTY) return record
       // Other properties, such as the bucket's life, belong to the old cluster.
       if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
         // A topic that keeps its id keeps its Iceberg table.

@@ -15,7 +15,11 @@ export async function revokedSubjects(client: Client): Promise<readonly string[]
 }
 
 /** Makes a change. Returns a line of warning, or '' if every broker has it. */
-export async function changeAccess(client: Client, change: AccessChange): Promise<string> {
+export async function changeAccess(
+  client: Client,
+  change: AccessChange,
+  onUnknown?: () => Promise<void>,
+): Promise<string> {
   const failure = `Cannot ${change.action} ${change.subject}`
   const response = await client.callAny(alterAccess, change).catch((error: unknown) => {
     if (!(error instanceof OperatingError)) throw error
@@ -23,6 +27,7 @@ export async function changeAccess(client: Client, change: AccessChange): Promis
     throw new OperatingError(error.kind, text, error)
   })
   check(response.errorCode, failure, response.errorMessage)
+  if (response.isUnknown) await onUnknown?.()
   const ids = response.unconfirmed.join(', ')
   return ids && `warning: broker ${ids} did not confirm this; stop it if clients still reach it\n`
 }

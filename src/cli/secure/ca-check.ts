@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { CertificateFacts } from '../../ports/machine.ts'
+import { revokedSubjects } from '../client/access.ts'
 import { Client } from '../client/client.ts'
 import { gatherCluster } from '../doctor/cluster-facts.ts'
 import { resolveTarget } from '../profile.ts'
@@ -53,4 +54,11 @@ export function confirmStep(
       'Copy them and try again, or skip this check with --offline'
     throw new OperatingError('refused', text, error)
   })
+}
+
+/** Returns the cluster's revoked users and keys. */
+export async function revokedAt(profile: string, stopped: AbortSignal): Promise<readonly string[]> {
+  const { bootstrap, security } = await resolveTarget({ profile })
+  const client = await Client.connect(bootstrap, stopped, security)
+  return revokedSubjects(client).finally(() => client.close())
 }

@@ -13,13 +13,15 @@ import type { CaKind, CaStep, Replacement } from './ca-steps.ts'
 import { createCa, issue, readBrokers, readReplacement, type FolderOptions } from './folder.ts'
 import { brokerFolder } from './plan.ts'
 import { replaceFile } from './private-files.ts'
-import { firstCertificate, keepReplaced } from './replaced.ts'
+import { firstCertificate, keyOf, recordIssued } from './issued.ts'
 
 /** The choices of one step. */
 export interface StepOptions extends FolderOptions {
   readonly only?: CaKind
   /** Throws unless the running brokers have the files of the previous step. */
   readonly confirm: (previous: Replacement) => Promise<void>
+  /** Whether a client's certificate is revoked. It then gets no successor. */
+  readonly isRevoked: (key: string, path: string) => Promise<boolean>
 }
 
 /** The file with a folder's own certificate, and the CA that signs it. */
@@ -64,18 +66,19 @@ async function recordFor(step: CaStep, { dir, only, confirm }: StepOptions): Pro
 }
 
 /** Adds the edits that replace a folder's certificate, if an old CA has signed it. */
-async function reissue(folder: string, { cas }: Replacement, days: number, edits: Edits) {
+async function reissue(folder: string, { cas }: Replacement, options: StepOptions, edits: Edits) {
   for (const [name, kind] of Object.entries(LEAVES)) {
     const [path, change] = [join(folder, name), cas[kind]]
     if (change === undefined || !existsSync(path)) continue
     const leaf = await readCertificate(path)
     if (!isIssuedBy(String(leaf), change.old)) continue
+    if (kind === 'client' && (await options.isRevoked(keyOf(leaf), path))) continue
     const subject = {
       commonName: String(leaf.toLegacyObject().subject.CN),
       hosts: certifiedNames(leaf),
       isServerOnly: name === 'gateway.pem',
     }
-    const { cert, key } = await issue(subject, change.next, days)
+    const { cert, key } = await issue(subject, change.next, options.days)
     // The copy comes first, because a repetition skips a folder whose certificate is new.
     const java = join(folder, 'java.properties')
     if (existsSync(java)) {
@@ -95,7 +98,7 @@ async function reissue(folder: string, { cas }: Replacement, days: number, edits
 
 /** Takes or repeats a step, and returns the CAs that it concerns. Throws UsageError. */
 export async function replaceCa(step: CaStep, options: StepOptions): Promise<string[]> {
-  const { dir, days } = options
+  const { dir } = options
   const folders = await listFolders(dir)
   const record = await recordFor(step, options)
   const edits: Edits = new Map()
@@ -106,12 +109,14 @@ export async function replaceCa(step: CaStep, options: StepOptions): Promise<str
       const after = change(before, record)
       if (after !== before) edits.set(path, after)
     }
-    if (step !== 'trust') await reissue(folder, record, days, edits)
+    if (step !== 'trust') await reissue(folder, record, options, edits)
   }
   for (const [name, text] of Object.entries(authorityFiles(record)))
     await replaceFile(join(dir, 'authority', name), text)
-  for (const folder of folders)
-    if (edits.has(join(folder, 'client.pem'))) await keepReplaced(dir, basename(folder))
+  for (const folder of folders) {
+    const next = edits.get(join(folder, 'client.pem'))
+    if (next !== undefined) await recordIssued(dir, basename(folder), next)
+  }
   await applyEdits(edits)
   await replaceFile(
     join(dir, 'authority', REPLACEMENT_FILE),

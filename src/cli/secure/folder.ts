@@ -42,7 +42,7 @@ import {
 import type { ClusterPlan, PlannedBroker } from './plan.ts'
 import { createTree, randomSecret, replaceFile } from './private-files.ts'
 import type { Tree } from './private-files.ts'
-import { keepReplaced } from './replaced.ts'
+import { recordIssued } from './issued.ts'
 
 /** The folder, and the lifetime of the certificates to issue. */
 export interface FolderOptions {
@@ -260,6 +260,7 @@ export async function addClient(
   const { brokers, trusted, clientCa } = await readAuthority(dir)
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
   const bootstrap = bootstrapOf(brokers, 'mtls')
+  await recordIssued(dir, name, issued.cert)
   await createTree(folder, {
     'ca.crt': trusted,
     'client.pem': pem(issued),
@@ -292,7 +293,7 @@ export async function renewClient({ dir, days }: FolderOptions, name: string): P
     )
   }
   const issued = await issue({ commonName: name, hosts: [] }, clientCa, days)
-  await keepReplaced(dir, name)
+  await recordIssued(dir, name, issued.cert)
   await replaceFile(join(path, 'client.pem'), pem(issued))
   await replaceFile(join(path, 'java.properties'), javaProperties(trusted, issued))
   return { path, expires: expiryOf(issued) }

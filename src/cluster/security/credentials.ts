@@ -6,7 +6,7 @@ import { userPrincipal } from '../../security/identity.ts'
 import type { Decision, Outcome } from '../decision.ts'
 import { OK, atomic, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import { endingRecords } from './revoked.ts'
+import { REFUSED, endingRecords, isBarred } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
 import { applySecurity } from './security-image.ts'
 import type { CredentialChange, SecurityRecord } from './security-records.ts'
@@ -28,7 +28,7 @@ export interface CredentialRules {
   readonly mechanisms: readonly string[]
   /** Whether the users must exist, or must not. An older controller ignores it. */
   readonly mustExist?: boolean | undefined
-  /** Whether a user who loses the last password may still log in by other means. */
+  /** False revokes a user who loses the last password. An older broker sends no value. */
   readonly keepsAccess?: boolean | undefined
 }
 
@@ -96,6 +96,10 @@ export function alterCredentials(
         `User ${user} has no ${mechanism} credential.`,
       )
     }
+    if (stored === undefined && isBarred(security, userPrincipal(user))) {
+      const text = `User ${user} is revoked. A new password needs 'user admit --password-only'.`
+      return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+    }
     if (!security.credentials.has(user) && security.credentials.size >= USERS_MAX) {
       const text = `A cluster holds at most ${USERS_MAX} users; delete some or use OAUTHBEARER.`
       return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
@@ -119,7 +123,8 @@ export function alterCredentials(
   const deleted = changes
     .filter(({ user }) => image.security.credentials.has(user) && !security.credentials.has(user))
     .map(({ user }) => userPrincipal(user))
-  if (rules.keepsAccess !== true) records.push(...endingRecords(security, new Set(deleted), true))
+  if (rules.keepsAccess === false)
+    records.push(...endingRecords(security, new Set(deleted), REFUSED))
   return { entries: atomic(withDecoyKey(image, records, rules.decoyKey)), result }
 }
 

@@ -7,7 +7,7 @@ import { HISTORY_LEVEL, SECURITY_FEATURE, firstUseFault, hasLevel } from '../dec
 import type { Decision } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
 import { alterCredentials, type CredentialRules } from './credentials.ts'
-import { REVOKED, endingRecords } from './revoked.ts'
+import { BARRED, REFUSED, REVOKED, endingRecords, isBarred, managersOf } from './revoked.ts'
 
 /** Keeps out the brokers that would ignore a revocation. */
 const FEATURE = { ...SECURITY_FEATURE, level: HISTORY_LEVEL }
@@ -25,6 +25,14 @@ export function alterAccess(
   }
   if (action === 'admit')
     return { entries: [[{ kind: 'secret', name: REVOKED + subject, value: null }]], result: null }
+  const subjects = new Set([subject])
+  if (action === 'admit-password') {
+    const isDue = isBarred(image.security, subject)
+    return {
+      entries: isDue ? [endingRecords(image.security, subjects, REFUSED)] : [],
+      result: null,
+    }
+  }
   const isReady = hasLevel(image, FEATURE.level)
   const fault = isReady ? null : firstUseFault(image, FEATURE, rules.finalizesFeatures)
   if (fault !== null) {
@@ -38,7 +46,15 @@ export function alterAccess(
   const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: true })
   const failed = deleted.result.find(({ code }) => code !== ErrorCode.NONE)
   if (failed !== undefined) throw new KafkaError(failed.code, failed.message ?? '')
-  const records = endingRecords(image.security, new Set([subject]), action === 'revoke')
+  const records = endingRecords(image.security, subjects, action === 'revoke' ? BARRED : undefined)
   const entry = [...deleted.entries.flat(), ...records]
   return { entries: isReady ? [entry] : [[FEATURE], entry], result: null }
 }
+
+/** Whether the metadata names a user. If not, a revocation may be for a misspelt name. */
+export const isNamed = ({ security }: ClusterImage, subject: string): boolean =>
+  security.credentials.has(principalName(subject)) ||
+  [...security.acls.values(), ...security.roleMembers.values()].some(
+    ({ principal }) => principal === subject,
+  ) ||
+  [...security.tokens.values()].some((token) => managersOf(token).includes(subject))

@@ -4,13 +4,19 @@
 // delete certificates, a provider's tokens, API keys or the users in a broker's settings, so it
 // refuses those until the subject is admitted again. A new password therefore revives none of them.
 //
+// A deleted user may get a new password. An explicit revocation bars that too, because a tool that
+// repairs drift would set the old one again.
+//
 // The entries are secrets of the metadata, because gateways of every release can decode those.
 import type { SecurityImage } from './security-image.ts'
 import type { SecurityRecord, StoredToken } from './security-records.ts'
 
-/** The prefix of an entry. Its value is a serial number, and REFUSED while the subject is. */
+/** The prefix of an entry. Its value is a serial number, and then any state. */
 export const REVOKED = 'revoked/'
-const REFUSED = ' refused'
+/** The state of a deleted user. */
+export const REFUSED = ' refused'
+/** The state after an explicit revocation. */
+export const BARRED = ' barred refused'
 
 /** Returns a value that changes whenever the subject's connections must end. */
 export const revocationOf = ({ secrets }: SecurityImage, subject: string): string | undefined =>
@@ -20,6 +26,10 @@ export const revocationOf = ({ secrets }: SecurityImage, subject: string): strin
 export const isRevoked = (security: SecurityImage, subject: string): boolean =>
   revocationOf(security, subject)?.endsWith(REFUSED) === true
 
+/** Whether the subject may get no password. */
+export const isBarred = (security: SecurityImage, subject: string): boolean =>
+  revocationOf(security, subject)?.endsWith(BARRED) === true
+
 /** Returns the revoked subjects, sorted. */
 export const revokedSubjects = (security: SecurityImage): string[] =>
   [...security.secrets.keys()]
@@ -27,23 +37,26 @@ export const revokedSubjects = (security: SecurityImage): string[] =>
     .filter((subject) => isRevoked(security, subject))
     .sort()
 
-/** Returns the principals that may describe, renew and expire a token. Each can read its HMAC. */
+/**
+ * Returns the subjects that can know a token's HMAC. The stored renewers include the key of the
+ * certificate that has requested it.
+ */
 export const managersOf = (token: StoredToken): string[] => [
   token.owner,
   token.requester,
   ...token.renewers,
 ]
 
-/** Ends the connections and delegation tokens of subjects. With `refuses`, it revokes them too. */
+/** Ends the connections and delegation tokens of subjects. Without `state`, theirs stays. */
 export function endingRecords(
   security: SecurityImage,
   subjects: ReadonlySet<string>,
-  refuses: boolean,
+  state?: typeof REFUSED | typeof BARRED,
 ): SecurityRecord[] {
   const records = Array.from(subjects, (subject): SecurityRecord => {
-    const serial = Number.parseInt(revocationOf(security, subject) ?? '0') + 1
-    const state = refuses || isRevoked(security, subject) ? REFUSED : ''
-    return { kind: 'secret', name: REVOKED + subject, value: `${serial}${state}` }
+    const before = revocationOf(security, subject) ?? '0'
+    const value = `${Number.parseInt(before) + 1}${state ?? before.replace(/^\d+/, '')}`
+    return { kind: 'secret', name: REVOKED + subject, value }
   })
   for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
     if (managersOf(token).some((manager) => subjects.has(manager)))

@@ -8,7 +8,7 @@ export interface SecurityRoutes {
   'PUT /v1/admin/users/{user}/password': { body: Pick<NewUser, 'password'> }
   'DELETE /v1/admin/users/{user}': object
   'GET /v1/admin/revocations': { query: Listing; response: Listed<{ readonly subject: string }> }
-  'POST /v1/admin/revocations': { body: AccessChange; response: Reach }
+  'POST /v1/admin/revocations': { body: AccessChange; response: AccessResult }
   'GET /v1/admin/roles': { query: Listing; response: Listed<RoleMember> }
   'POST /v1/admin/roles': { body: RoleMember & { readonly isMember: boolean } }
   'GET /v1/admin/acls': { query: AclQuery; response: Listed<Rule> }
@@ -51,12 +51,18 @@ export interface NewUser {
 }
 
 /** `disconnect` ends Kafka connections and delegation tokens, and leaves all other credentials. */
-export const ACCESS_ACTIONS = ['revoke', 'disconnect', 'admit'] as const
+export const ACCESS_ACTIONS = ['revoke', 'disconnect', 'admit', 'admit-password'] as const
 
 /** A change to the access of `User:NAME`, or of the certificates with the key `Key:SHA256`. */
 export interface AccessChange {
   readonly action: (typeof ACCESS_ACTIONS)[number]
   readonly subject: string
+}
+
+/** The outcome of a change. */
+export interface AccessResult extends Reach {
+  /** Whether a revoked user had no password, token, ACL or role. The name may be wrong. */
+  readonly isUnknown: boolean
 }
 
 /** The brokers that may not enforce the revocations yet: they are down or cut off. */

@@ -36,6 +36,7 @@ test('a restore lists the users to create, and revives no replaced password', as
   const { out, err } = await restore()
   expect(JSON.parse(out)).toMatchObject({ usersToCreate: ['admin', 'app'] })
   expect(err).toContain('unchanged users: kept\n')
+  await expect(stage.start({ 'authorizer.class.name': '' })).rejects.toThrow('lacks authorizer')
   await stage.start()
   const attempts = ['kept first', 'gone first', 'admin secure/admin/password', 'admin third']
   expect(await logins(...attempts)).toEqual([true, false, false, false])

@@ -51,6 +51,12 @@ export const revocationDrill = (seed: number): Promise<void> =>
       if (prng.chance(0.5)) {
         const { unconfirmed } = await alter('revoke')
         check(unconfirmed.includes(away) === isCut, 'INV-132: the answer misses a cut-off broker')
+        const isBack = await setPassword(`${round}`).then(
+          () => true,
+          () => false,
+        )
+        check(!isBack, 'INV-132: a revoked user gets her password back')
+        await alter('admit-password')
       } else
         await admin.call(Api.alterUserScramCredentials, {
           deletions: [{ name: 'ann', mechanism: 1 }],

@@ -4,13 +4,11 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
-import { createCrypto } from '../../../platform/crypto.ts'
 import { KEY_PREFIX, userPrincipal } from '../../../security/identity.ts'
-import { termsOf } from '../../../security/tls/subject.ts'
 import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'
-import { firstCertificate, replacedFiles } from '../../secure/replaced.ts'
+import { firstCertificate, issuedFiles, keyOf } from '../../secure/issued.ts'
 import { withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'
 
@@ -20,7 +18,12 @@ const subjectOf = (name: string): string =>
 
 async function revoke(io: Io, flags: ClientFlags, subject: string): Promise<void> {
   const change = { action: 'revoke', subject } as const
-  await io.err.write(await withClient(flags, io, (client) => changeAccess(client, change)))
+  const warn = (): Promise<void> =>
+    io.err.write(
+      `warning: ${subject} had no password, token, ACL or role; ` +
+        'make sure that the logins in the audit log have exactly this name\n',
+    )
+  await io.err.write(await withClient(flags, io, (client) => changeAccess(client, change, warn)))
   await printStatus(io, false, `revoked ${subject}`)
 }
 
@@ -33,14 +36,19 @@ export const revocationCommands = (io: Io): Command[] => [
   withBootstrap(new Command('admit'))
     .description("accept a revoked user's certificates, API keys and provider again")
     .argument('<name>', 'a user, or Key:SHA256')
-    .action(async (name: string, flags: ClientFlags) => {
+    .option('--password-only', 'allow a new password, and go on refusing all else')
+    .action(async (name: string, flags: ClientFlags & { readonly passwordOnly?: true }) => {
+      const action = flags.passwordOnly ? 'admit-password' : 'admit'
+      const scope = flags.passwordOnly
+        ? 'for a new password'
+        : 'also with earlier certificates and keys'
       const subject = subjectOf(name)
       await withClient(flags, io, async (client) => {
         if (!(await revokedSubjects(client)).includes(subject))
           throw new OperatingError('absent', `${subject} is not in 'stratalog user revoked'`)
-        await changeAccess(client, { action: 'admit', subject })
+        await changeAccess(client, { action, subject })
       })
-      await printStatus(io, false, `admitted ${subject}, also with earlier certificates and keys`)
+      await printStatus(io, false, `admitted ${subject}, ${scope}`)
     }),
   withListing(new Command('revoked'))
     .description('list the revoked users and certificates')
@@ -51,25 +59,31 @@ export const revocationCommands = (io: Io): Command[] => [
 ]
 
 /** Returns `Key:SHA256` for the first certificate of a PEM file. */
-async function keyOfCertificate(path: string): Promise<string> {
+async function keyOfCertificate(io: Io, path: string): Promise<string> {
   const certificate = await firstCertificate(path)
   if (certificate === null) throw new UsageError(`${path} has no certificate in PEM`)
   if (certificate.ca) throw new UsageError(`${path} begins with a CA; name a client's certificate`)
-  return termsOf(certificate.raw, createCrypto()).certificateKey
+  if (certificate.subjectAltName?.match(/DNS:|IP Address:/))
+    await io.err.write(`warning: ${path} names a host; as a server's, only a new CA ends it\n`)
+  return keyOf(certificate)
 }
 
 type CertificateFlags = ClientFlags & { readonly dir: string; readonly replaced?: boolean }
 
-async function keysOf(name: string, { dir, replaced }: CertificateFlags): Promise<string[]> {
-  const issued = join(dir, 'clients', name, 'client.pem')
-  if (!existsSync(issued)) {
-    if (replaced) throw new UsageError(`--replaced needs a client, and there is no ${issued}`)
-    return [name.startsWith(KEY_PREFIX) ? name : await keyOfCertificate(name)]
+async function keysOf(
+  io: Io,
+  name: string,
+  { dir, replaced }: CertificateFlags,
+): Promise<string[]> {
+  const read = (path: string): Promise<string> => keyOfCertificate(io, path)
+  const path = join(dir, 'clients', name, 'client.pem')
+  const issued = await Promise.all((await issuedFiles(dir, name)).map(read))
+  if (!existsSync(path)) {
+    if (replaced) throw new UsageError(`--replaced needs a client, and there is no ${path}`)
+    return issued.length > 0 ? issued : [name.startsWith(KEY_PREFIX) ? name : await read(name)]
   }
-  const current = await keyOfCertificate(issued)
-  const kept = await Promise.all((await replacedFiles(dir, name)).map(keyOfCertificate))
-  // An interrupted renewal leaves a copy of the current certificate.
-  const earlier = kept.filter((key) => key !== current)
+  const current = await read(path)
+  const earlier = issued.filter((key) => key !== current)
   if (!replaced) return [current, ...earlier]
   if (earlier.length > 0) return earlier
   throw new UsageError(`${dir} has no replaced certificate of ${name}; name its file or its key`)
@@ -83,5 +97,8 @@ export const revokeCertificateCommand = (io: Io): Command =>
     .option('--dir <folder>', 'the folder of secure init', 'secure')
     .option('--replaced', "only the client's certificates that a renewal has replaced")
     .action(async (name: string, flags: CertificateFlags) => {
-      for (const key of await keysOf(name, flags)) await revoke(io, flags, key)
+      const errors: unknown[] = []
+      for (const key of await keysOf(io, name, flags))
+        await revoke(io, flags, key).catch((error: unknown) => errors.push(error))
+      if (errors.length > 0) throw errors[0]
     })

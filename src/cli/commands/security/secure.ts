@@ -243,10 +243,17 @@ function replaceCaCommand(io: Io): Command {
     .action(async (step: CaStep, flags: ReplaceFlags) => {
       const { dir, offline, profile = join(dir, 'admin/profile.yaml') } = flags
       const { replaceCa } = await import('../../secure/ca-replacement.ts')
-      const { confirmStep } = await import('../../secure/ca-check.ts')
+      const { confirmStep, revokedAt } = await import('../../secure/ca-check.ts')
+      let revoked: readonly string[] | undefined = offline && []
       const kinds = await replaceCa(step, {
         ...flags,
         confirm: (last) => (offline ? Promise.resolve() : confirmStep(last, profile, io.stopped)),
+        async isRevoked(key, path) {
+          const isRevoked = (revoked ??= await revokedAt(profile, io.stopped)).includes(key)
+          if (isRevoked) await io.err.write(`note: ${path} is revoked, and gets no successor\n`)
+          if (offline) await io.err.write(`note: ${path} is replaced, even if it was revoked\n`)
+          return isRevoked
+        },
       })
       await printLines(io, [
         `Took the step '${step}' for the ${kinds.join(' and the ')} CA in ${dir}.`,

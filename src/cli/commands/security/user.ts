@@ -178,7 +178,7 @@ function deleteCommand(io: Io): Command {
 
 /** The deletion has revoked the user, unless a broker is old or cut off. Returns that warning. */
 const confirmRevoked = (client: Client, name: string): Promise<string> =>
-  changeAccess(client, { action: 'revoke', subject: userPrincipal(name) }).catch(
+  changeAccess(client, { action: 'disconnect', subject: userPrincipal(name) }).catch(
     (error: unknown) =>
       `warning: connections, tokens and certificates may go on. ${asError(error).message}\n`,
   )
