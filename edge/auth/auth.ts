@@ -91,7 +91,7 @@ export class Auth {
     }
     const der = credentials.certificate
     if (der === null) return 'missing'
-    const login = users?.certificate?.(der) ?? null
+    const login = users?.certificate?.(der, credentials.host) ?? null
     return login === null ? 'invalid' : userOf(login, true)
   }
 

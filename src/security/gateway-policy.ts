@@ -93,5 +93,5 @@ export interface BrokerSecurity extends ClusterSecurity {
   /** Returns the encoded `PolicyDocument` and a tag that changes with it. */
   document(): { readonly bytes: Uint8Array; readonly tag: string }
   /** Returns the user of a verified client certificate in DER, or null if no rule maps it. */
-  certificate(der: Uint8Array): Login | null
+  certificate(der: Uint8Array, host: string): Login | null
 }

@@ -141,7 +141,7 @@ export class UserAdmin {
       if ('code' in checked) outcomes.set(item.name, checked)
       else changes.push(checked)
     }
-    const rules = { ...authentication.credentialRules(), ...options }
+    const rules = { ...this.#rules(), ...options }
     const decided = await resultsOf(controller.alterCredentials(changes, rules), changes)
     for (const [at, { user }] of changes.entries())
       outcomes.set(user, must(decided[at], 'Each change has an outcome'))
@@ -179,7 +179,7 @@ export class UserAdmin {
       changeOf(authentication.hashing, { ...item, name }),
     )
     const changes = checked.flatMap((one) => ('code' in one ? [] : one))
-    const rules = { ...authentication.credentialRules(), mustExist }
+    const rules = { ...this.#rules(), mustExist }
     const outcome =
       checked.find((one) => 'code' in one) ??
       // The controller would apply the valid part of a change. This trial refuses it as a whole.
@@ -222,6 +222,13 @@ export class UserAdmin {
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])
     return { ...(await authentication.sessions.reach()), isUnknown }
+  }
+
+  #rules(): CredentialRules {
+    const { principal, mechanism } = this.#actor.access.identity
+    // As in Kafka, a user may delete the password of her own login.
+    const caller = /^(PLAIN|SCRAM)/.test(mechanism) ? undefined : principal
+    return { ...this.#actor.authentication.credentialRules(), caller }
   }
 
   #demandAlter(): void {

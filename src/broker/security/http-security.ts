@@ -125,12 +125,16 @@ class HttpSecurity implements BrokerSecurity {
     return { principal, mechanism, stamp: stamp ?? null, expiresAtMs: null }
   }
 
-  certificate(der: Uint8Array): Login | null {
+  certificate(der: Uint8Array, host: string): Login | null {
     this.#mapper ??= principalMapper(this.#read.text('ssl.principal.mapping.rules') ?? '')
-    const from = { listener: HTTP_LISTENER, host: '' }
+    const from = { listener: HTTP_LISTENER, host }
     const identity = certificateIdentity(der, this.#mapper, from, this.#deps.crypto)
     if (typeof identity === 'string') return null
     const { principal, mechanism, certificateKey, expiresAtMs } = identity
+    if (![principal, certificateKey].some((subject) => this.#policy.isRevoked(subject))) {
+      const event = { identity, action: 'Authenticate', resource: null, detail: certificateKey }
+      this.#deps.audit.record({ ...event, outcome: 'allowed' })
+    }
     return { principal, mechanism, certificateKey, stamp: null, expiresAtMs }
   }
 

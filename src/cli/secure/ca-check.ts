@@ -11,12 +11,15 @@ import { withTrust, type Replacement } from './ca-steps.ts'
 
 const subjectOf = (pem: string): string => new X509Certificate(pem).subject.replaceAll('\n', ', ')
 
-/** Returns a listener that trusts an old CA without its successor, whose name is random. */
-function laggard(facts: readonly CertificateFacts[], { cas }: Replacement): string | undefined {
+/** Returns a listener that trusts an old CA after its retirement, or without its successor. */
+function laggard(
+  facts: readonly CertificateFacts[],
+  { cas, step }: Replacement,
+): string | undefined {
   const usersOf = (pem: string): string[] =>
     facts.filter(({ subject }) => subject === subjectOf(pem)).map(({ usedBy }) => usedBy)
   return Object.values(cas).flatMap(({ old, next }) =>
-    usersOf(old).filter((listener) => !usersOf(next.cert).includes(listener)),
+    usersOf(old).filter((listener) => step === 'retire' || !usersOf(next.cert).includes(listener)),
   )[0]
 }
 
@@ -35,8 +38,8 @@ async function inspect(record: Replacement, profile: string, stopped: AbortSigna
     if (broker.state === 'failed') throw new Error(broker.error)
     if (broker.machine === null) throw new Error(`broker ${id} reports no certificates`)
     const listener = laggard(broker.machine.certificates, record)
-    if (listener !== undefined)
-      throw new Error(`the listener ${listener} of broker ${id} does not trust the new CA`)
+    const fault = record.step === 'retire' ? 'still trusts the old CA' : 'does not trust the new CA'
+    if (listener !== undefined) throw new Error(`the listener ${listener} of broker ${id} ${fault}`)
   }
 }
 

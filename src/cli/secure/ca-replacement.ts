@@ -47,8 +47,11 @@ async function listFolders(dir: string): Promise<string[]> {
   return [dir, join(dir, 'admin'), ...folders]
 }
 
-async function recordFor(step: CaStep, { dir, only, confirm }: StepOptions): Promise<Replacement> {
-  const last = await readReplacement(dir)
+async function recordFor(
+  step: CaStep,
+  last: Replacement | null,
+  { dir, only, confirm }: StepOptions,
+): Promise<Replacement> {
   checkOrder(last, step)
   if (last === null || (last.step === 'retire' && step === 'trust')) {
     const cas: Replacement['cas'] = {}
@@ -100,7 +103,8 @@ async function reissue(folder: string, { cas }: Replacement, options: StepOption
 export async function replaceCa(step: CaStep, options: StepOptions): Promise<string[]> {
   const { dir } = options
   const folders = await listFolders(dir)
-  const record = await recordFor(step, options)
+  const last = await readReplacement(dir)
+  const record = await recordFor(step, last, options)
   const edits: Edits = new Map()
   for (const folder of folders) {
     for (const [name, change] of Object.entries(TRUSTSTORES)) {
@@ -122,5 +126,7 @@ export async function replaceCa(step: CaStep, options: StepOptions): Promise<str
     join(dir, 'authority', REPLACEMENT_FILE),
     recordText({ ...record, isDone: true }),
   )
+  // No later step would check this one.
+  if (step === 'retire' && last?.step === step && last.isDone) await options.confirm(record)
   return Object.keys(record.cas)
 }

@@ -30,6 +30,8 @@ export interface CredentialRules {
   readonly mustExist?: boolean | undefined
   /** False revokes a user who loses the last password. An older broker sends no value. */
   readonly keepsAccess?: boolean | undefined
+  /** The caller's principal, if her login needs no password. The change must not revoke her. */
+  readonly caller?: string | undefined
 }
 
 /** The outcome for a user who does not exist as expected. */
@@ -114,6 +116,11 @@ export function alterCredentials(
       const text =
         `Cannot delete the last credential of ${user}: no super user could log in with a ` +
         'password. Create a credential for another member of super.users first.'
+      return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
+    }
+    const revokes = rules.keepsAccess === false && !after.credentials.has(user)
+    if (revokes && userPrincipal(user) === rules.caller) {
+      const text = "You cannot revoke yourself. Use 'user delete' with --password-only."
       return errorOutcome(ErrorCode.POLICY_VIOLATION, text)
     }
     security = after

@@ -56,6 +56,27 @@ test('an administrator ends her earlier certificate, but not the one in use', as
   expect(await logsIn(as('leaked'))).toBe(false)
 })
 
+test('an administrator does not revoke herself by deleting her old password', async () => {
+  for (const line of ['user create ops', 'acl grant ops --operation All --cluster'])
+    await stage.ok(line)
+  await stage.ok(secure('client ops'))
+  const own = as('secure/clients/ops')
+  expect((await stage.run(`user delete ops ${own}`)).err).toContain('cannot revoke yourself')
+  await stage.ok(`user delete ops --password-only ${own}`)
+  expect(await logsIn(own)).toBe(true)
+})
+
+test('the audit log has the key of a certificate that is used over HTTPS', async () => {
+  await stage.ok(secure('client web'))
+  await stage.run(`table get carts a ${as('secure/clients/web')}`)
+  const entries = async () =>
+    (await stage.ok('audit show --json'))
+      .split('\n')
+      .filter((line) => /User:web/.test(line) && /HTTP/.test(line))
+      .join()
+  await expect.poll(entries, { timeout: 60_000, interval: 500 }).toContain('Key:')
+})
+
 test('a revocation that may end nothing warns, and one that cannot is refused', async () => {
   expect((await stage.run('user revoke typo')).err).toContain('warning: User:typo had no')
   expect((await stage.run(revoke('~/secure/broker-1/broker.pem'))).err).toContain('a new CA')

@@ -23,7 +23,7 @@ test.each([
     'if (revocationOf(',
     'if (false && revocationOf(',
   ],
-  ['revocationDrill', 'cluster/security/credentials', 'rules.keepsAccess === false', 'false'],
+  ['revocationDrill', 'cluster/security/credentials', '(rules.keepsAccess === false)', '(false)'],
   ['revocationDrill', 'cluster/security/revocations', '? BARRED', '? REFUSED'],
   ['revocationDrill', 'cluster/security/revoked', 'subjects.has(manager)', 'false'],
   ['policyDrill', 'cluster/security/policies', 'own.version > version', 'own.version >= version'],

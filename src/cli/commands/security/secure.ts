@@ -230,7 +230,8 @@ function renewCommand(io: Io): Command {
 const AFTER_STEP: Readonly<Record<CaStep, string>> = {
   trust: "Once all of them trust both the old and the new, take the step 'issue'.",
   issue: "Once all of them use their new certificates, take the step 'retire'.",
-  retire: 'Each then refuses the old certificates. Back up the folder authority.',
+  retire:
+    'Repeat this step to check that no broker trusts an old CA. Back up the folder authority.',
 }
 
 function replaceCaCommand(io: Io): Command {

@@ -31,12 +31,14 @@ test('both CAs are replaced under two producers and a link, and the old ones end
   const renewed = site.hold(`live/${APP}/client.pem`)
   await stage.ok(line('retire'))
   expect(old.filter(({ closed }) => closed)).toEqual([])
+  expect(await stage.fails(line('retire'))).toContain('still trusts the old CA')
   await deploy(...BROKERS, 'admin', GATEWAY, APP)
   await target.ok(`link alter dr ${source}`)
   await vi.waitUntil(() => old.every(({ closed }) => closed), PATIENT)
   await site.progress()
   expect(renewed.filter(({ closed }) => closed)).toEqual([])
   await site.expectOldRefused()
+  await expect.poll(async () => (await stage.run(line('retire'))).err, PATIENT).toBe('')
 
   const count = await site.checkRecords()
   const mirrored = async () =>
