@@ -1,6 +1,6 @@
 // Takes one step of ca-steps.ts in a cluster's folder. It needs no key of an old CA, so it also
 // replaces one whose key is lost. Certificates of other CAs stay as they are.
-import type { X509Certificate } from 'node:crypto'
+import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -20,8 +20,9 @@ export interface StepOptions extends FolderOptions {
   readonly only?: CaKind
   /** Throws unless the running brokers have the files of the previous step. */
   readonly confirm: (previous: Replacement) => Promise<void>
-  /** Whether a client's certificate is revoked. It then gets no successor. */
-  readonly isRevoked: (key: string, path: string) => Promise<boolean>
+  readonly isRevoked: (key: string) => Promise<boolean>
+  /** Reports a client's certificate that gets no successor. */
+  readonly onEnded: (path: string) => Promise<void>
 }
 
 /** The file with a folder's own certificate, and the CA that signs it. */
@@ -68,6 +69,13 @@ async function recordFor(
   return { ...last, step, isDone: false }
 }
 
+/** A new CA extends no client's access, unless the old CA's expiry has cut that short. */
+async function daysLeft(leaf: X509Certificate, ca: string, options: StepOptions): Promise<number> {
+  if (await options.isRevoked(keyOf(leaf))) return 0
+  if (leaf.validTo === new X509Certificate(ca).validTo) return options.days
+  return Math.min(options.days, (Date.parse(leaf.validTo) - Date.now()) / 86_400_000)
+}
+
 /** Adds the edits that replace a folder's certificate, if an old CA has signed it. */
 async function reissue(folder: string, { cas }: Replacement, options: StepOptions, edits: Edits) {
   for (const [name, kind] of Object.entries(LEAVES)) {
@@ -75,13 +83,17 @@ async function reissue(folder: string, { cas }: Replacement, options: StepOption
     if (change === undefined || !existsSync(path)) continue
     const leaf = await readCertificate(path)
     if (!isIssuedBy(String(leaf), change.old)) continue
-    if (kind === 'client' && (await options.isRevoked(keyOf(leaf), path))) continue
+    const days = kind === 'client' ? await daysLeft(leaf, change.old, options) : options.days
+    if (days <= 0) {
+      await options.onEnded(path)
+      continue
+    }
     const subject = {
       commonName: String(leaf.toLegacyObject().subject.CN),
       hosts: certifiedNames(leaf),
       isServerOnly: name === 'gateway.pem',
     }
-    const { cert, key } = await issue(subject, change.next, options.days)
+    const { cert, key } = await issue(subject, change.next, days)
     // The copy comes first, because a repetition skips a folder whose certificate is new.
     const java = join(folder, 'java.properties')
     if (existsSync(java)) {

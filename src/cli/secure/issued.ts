@@ -11,6 +11,15 @@ import { replaceFile } from './private-files.ts'
 
 const folderOf = (dir: string, client: string): string => join(dir, 'authority', 'issued', client)
 
+/** No client has this name. */
+const WHOLE = '.whole'
+
+/** Notes that a new folder's record lacks no certificate. */
+export const beginRecord = (dir: string): Promise<void> => replaceFile(folderOf(dir, WHOLE), '')
+
+/** False for a folder of an older version, or of the operator. */
+export const isRecordWhole = (dir: string): boolean => existsSync(folderOf(dir, WHOLE))
+
 /** Returns the first certificate of a PEM file, or null if it has none. */
 export async function firstCertificate(path: string): Promise<X509Certificate | null> {
   const text = await readText(path, 'the certificate')

@@ -73,7 +73,8 @@ stop gateway
 start gateway "$new" "${gateway[@]}"
 soon 'a user is revoked' "'$new' user revoke robot"
 answers 'its key is refused' 401 "-H x-api-key:$key"
-check 'a certificate is revoked' "$new" secure revoke reader
+check 'a certificate is revoked, with a warning of unrecorded ones' \
+  bash -o pipefail -c "'$new' secure revoke reader 2>&1 | grep 'may lack certificates'"
 soon 'its connection ends' "grep 'User:reader has ended' 1.log 2.log 3.log"
 stop 2
 broker "$new" 2 --set authorizer.class.name=

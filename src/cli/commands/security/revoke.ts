@@ -8,7 +8,7 @@ import { KEY_PREFIX, userPrincipal } from '../../../security/identity.ts'
 import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'
-import { firstCertificate, issuedFiles, keyOf } from '../../secure/issued.ts'
+import { firstCertificate, isRecordWhole, issuedFiles, keyOf } from '../../secure/issued.ts'
 import { withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'
 
@@ -78,6 +78,12 @@ async function keysOf(
   const read = (path: string): Promise<string> => keyOfCertificate(io, path)
   const path = join(dir, 'clients', name, 'client.pem')
   const issued = await Promise.all((await issuedFiles(dir, name)).map(read))
+  if ((issued.length > 0 || existsSync(path)) && !isRecordWhole(dir)) {
+    await io.err.write(
+      `warning: ${dir} may lack certificates that an older version has issued; ` +
+        'revoke those by their key in the audit log, or revoke the user\n',
+    )
+  }
   if (!existsSync(path)) {
     if (replaced) throw new UsageError(`--replaced needs a client, and there is no ${path}`)
     return issued.length > 0 ? issued : [name.startsWith(KEY_PREFIX) ? name : await read(name)]

@@ -8,6 +8,7 @@ import { printRows } from '../../output.ts'
 import { clientSettings } from '../../../security/client-settings.ts'
 import type { ClientAccess } from '../../../security/client-settings.ts'
 import type { CaKind, CaStep } from '../../secure/ca-steps.ts'
+import { beginRecord } from '../../secure/issued.ts'
 import {
   addressOf,
   bootstrapOf,
@@ -101,6 +102,7 @@ function initCommand(io: Io): Command {
       const brokers = planBrokers([], addresses, flags.san)
       const { createFolder } = await import('../../secure/folder.ts')
       const expires = await createFolder({ ...flags, brokers })
+      await beginRecord(dir)
       await printLines(io, [
         `Created ${dir}. Keep it private: it holds every key of the cluster.`,
         `The certificates expire on ${expires}; ` +
@@ -249,17 +251,14 @@ function replaceCaCommand(io: Io): Command {
       const kinds = await replaceCa(step, {
         ...flags,
         confirm: (last) => (offline ? Promise.resolve() : confirmStep(last, profile, io.stopped)),
-        async isRevoked(key, path) {
-          const isRevoked = (revoked ??= await revokedAt(profile, io.stopped)).includes(key)
-          if (isRevoked) await io.err.write(`note: ${path} is revoked, and gets no successor\n`)
-          if (offline) await io.err.write(`note: ${path} is replaced, even if it was revoked\n`)
-          return isRevoked
-        },
+        isRevoked: async (key) => (revoked ??= await revokedAt(profile, io.stopped)).includes(key),
+        onEnded: (path) => io.err.write(`note: ${path} is revoked or expired, and stays so\n`),
       })
       await printLines(io, [
         `Took the step '${step}' for the ${kinds.join(' and the ')} CA in ${dir}.`,
         'Copy the .crt, .pem and .properties files to each broker, gateway and client.',
         'Brokers and gateways need no restart. Give links from this cluster their files again.',
+        ...(offline && step !== 'trust' ? ['Revoked clients may have new certificates too.'] : []),
         AFTER_STEP[step],
       ])
     })

@@ -127,3 +127,16 @@ test('stopped brokers and damaged files stop a step before its first write', asy
   rmSync(stage.path('secure/broker-1'), { recursive: true })
   await refuses(line('issue'), 'copy it from its broker')
 })
+
+test("a new CA extends no client's access", async () => {
+  await stage.ok('secure client brief --days 7 --dir ~/secure')
+  const endOf = (name: string): number =>
+    Date.parse(new X509Certificate(read(`clients/${name}/client.pem`)).validTo)
+  const before = { brief: endOf('brief'), app: endOf('app') }
+  const now = vi.spyOn(Date, 'now').mockReturnValue(before.brief + 1000)
+  await stage.ok(line('trust'))
+  const { err } = await stage.run(line('issue')).finally(() => now.mockRestore())
+  expect(err).toContain('brief/client.pem is revoked or expired')
+  expect(endOf('brief')).toBe(before.brief)
+  expect(endOf('app')).toBeCloseTo(before.app, -4)
+})
