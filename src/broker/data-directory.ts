@@ -31,6 +31,8 @@ const FORMAT_STOP_FILE = 2
 const FORMAT_CLUSTER = 3
 /** The files are encrypted. Older versions would truncate them as torn writes. */
 const FORMAT_ENCRYPTED = 4
+/** A single broker has finalized level 5. Older versions would ignore that, and its revocations. */
+const FORMAT_LEVEL = 5
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
@@ -50,6 +52,8 @@ export interface DirectoryMeta {
   readonly stopFile?: boolean
   /** From format 3 on, what the broker knows about its cluster. */
   readonly member?: MemberState
+  /** From format 5 on, whether the files are encrypted. */
+  readonly isEncrypted?: boolean
   /** The journal's tip and the ledger's copy are current. Older versions drop this field. */
   readonly hasProofs?: boolean
 }
@@ -78,6 +82,7 @@ export class DataDirectory implements MemberStore {
   #clusterId: string
   #member: MemberState | null
   #hasProofs: boolean
+  #hasLevel: boolean
   readonly file: TwinFile
   /** The damaged copies of files that opening has replaced. */
   readonly repaired: string[] = []
@@ -96,6 +101,7 @@ export class DataDirectory implements MemberStore {
     this.file = file
     if (file.damaged !== null) this.repaired.push(file.damaged)
     this.#hasProofs = meta.hasProofs === true
+    this.#hasLevel = meta.format === FORMAT_LEVEL
     this.#disk = disk
     this.#release = release
     this.#hasStopFile = meta.format === FORMAT_STOP_FILE || meta.stopFile === true
@@ -112,7 +118,7 @@ export class DataDirectory implements MemberStore {
     const file = new TwinFile(disk, NAME)
     const existing = await readMeta(disk, file, await disk.list(''))
     if (existing !== null) check(existing, owner)
-    await checkKeys(disk, owner.encryption, existing?.format === FORMAT_ENCRYPTED)
+    await checkKeys(disk, owner.encryption, existing)
     const release = await disk.lock('lock')
     try {
       const names = await disk.list('')
@@ -141,7 +147,7 @@ export class DataDirectory implements MemberStore {
   /** Frees the space that a start needs, and encrypts the directory if `encryption` asks for it. */
   async #prepareFiles(meta: DirectoryMeta | null, encryption?: DiskEncryption): Promise<void> {
     const disk = this.#disk
-    const found = await checkKeys(disk, encryption, meta?.format === FORMAT_ENCRYPTED)
+    const found = await checkKeys(disk, encryption, meta)
     // During a conversion, either view would mistake some live journal files for unused ones.
     if (meta !== null && found?.state !== 'converting') {
       const view =
@@ -188,6 +194,13 @@ export class DataDirectory implements MemberStore {
     await this.#writeMeta(false)
   }
 
+  /** Keeps out the versions that check no feature level. In a cluster, the controller does that. */
+  async recordLevel(): Promise<void> {
+    if (this.#hasLevel) return
+    this.#hasLevel = true
+    await this.#writeMeta(false)
+  }
+
   saveMember(clusterId: string, member: MemberState): Promise<void> {
     this.#clusterId = clusterId
     this.#member = member
@@ -222,7 +235,12 @@ export class DataDirectory implements MemberStore {
       member === null
         ? { format: stopFile ? FORMAT_STOP_FILE : FORMAT, clusterId, nodeId, clean }
         : { format: FORMAT_CLUSTER, clusterId, nodeId, clean, stopFile, member }
-    const meta = this.#decrypted === null ? plain : { ...plain, format: FORMAT_ENCRYPTED, stopFile }
+    const isEncrypted = this.#decrypted !== null
+    const meta = {
+      ...plain,
+      ...(isEncrypted && { format: FORMAT_ENCRYPTED, stopFile }),
+      ...(this.#hasLevel && { format: FORMAT_LEVEL, stopFile, isEncrypted }),
+    }
     await this.file.write(this.#hasProofs ? { ...meta, hasProofs: true } : meta)
   }
 }
@@ -282,12 +300,12 @@ async function readMeta(
 async function readNewerFormat(disk: Disk): Promise<object | null> {
   const [first, second] = [await readIfPresent(disk, NAME), await readIfPresent(disk, twinOf(NAME))]
   const value = first === null || first.length === second?.length ? null : parseObject(first)
-  return Number(value?.['format']) > FORMAT_ENCRYPTED ? value : null
+  return Number(value?.['format']) > FORMAT_LEVEL ? value : null
 }
 
 /** Checks the parsed content of meta.json. Throws `corrupt` if it is invalid. */
 export function parseMeta(value: object): DirectoryMeta {
-  const { format, clusterId, nodeId, clean, stopFile, member, hasProofs } =
+  const { format, clusterId, nodeId, clean, stopFile, member, hasProofs, isEncrypted } =
     value as Partial<DirectoryMeta>
   if (typeof format !== 'number' || typeof clusterId !== 'string' || typeof nodeId !== 'number') {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: a field is missing`)
@@ -298,18 +316,19 @@ export function parseMeta(value: object): DirectoryMeta {
     nodeId,
     clean: clean === true,
     ...(hasProofs === true && { hasProofs }),
+    ...(isEncrypted === true && { isEncrypted }),
   }
-  if (format !== FORMAT_CLUSTER && format !== FORMAT_ENCRYPTED) return meta
-  const neverJoined = format === FORMAT_ENCRYPTED && member === undefined
+  if (format < FORMAT_CLUSTER || format > FORMAT_LEVEL) return meta
+  const neverJoined = format > FORMAT_CLUSTER && member === undefined
   if (neverJoined) return { ...meta, stopFile: stopFile === true }
   return { ...meta, stopFile: stopFile === true, member: parseMemberState(member, NAME) }
 }
 
 function check(meta: DirectoryMeta, owner: DirectoryOwner): void {
-  if (meta.format > FORMAT_ENCRYPTED) {
+  if (meta.format > FORMAT_LEVEL) {
     throw new OperatingError(
       'refused',
-      `The data directory has format ${meta.format}, newer than the ${FORMAT_ENCRYPTED} that ` +
+      `The data directory has format ${meta.format}, newer than the ${FORMAT_LEVEL} that ` +
         'this version writes: start it with the newer version',
     )
   }
@@ -333,10 +352,10 @@ function check(meta: DirectoryMeta, owner: DirectoryOwner): void {
 async function checkKeys(
   disk: Disk,
   encryption: DiskEncryption | undefined,
-  isMarkedEncrypted: boolean,
+  meta: DirectoryMeta | null,
 ): Promise<DirectoryKeys | null> {
   const found = await readDirectoryKeys(disk, encryption?.keyring ?? null)
-  if (found === null && isMarkedEncrypted) {
+  if (found === null && (meta?.isEncrypted ?? meta?.format === FORMAT_ENCRYPTED)) {
     throw new OperatingError(
       'refused',
       `The data directory is encrypted, but its ${KEYS_FILE} is missing: restore that file from ` +

@@ -2,6 +2,7 @@
 // registered yet, so no client or follower sees it.
 //
 //   lock the directory ▶ catch up with the metadata ▶ recover the log ▶ partitions
+import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { imageDelta, type ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -85,6 +86,11 @@ export async function openCore(boot: Boot): Promise<Core> {
   const store = services.add(await recoverLog({ ...boot, ports }, recovery))
   unlock = (isClean) => directory.close(isClean, store.stopFile.exists)
   await directory.recordProofs()
+  const followLevel = (): void => {
+    if (directory.member === null && hasLevel(member.image(), HISTORY_LEVEL))
+      supervisor.watch('record the level', directory.recordLevel())
+  }
+  services.add({ start: followLevel, onMetadata: followLevel })
 
   const stores = (await ports.openStores?.()) ?? []
   const tiering =

@@ -72,6 +72,11 @@ export class RestoreJournal<Entry> {
     return this.#write(`${RESTORING_FOLDER}/${PLAN_FILE}`, plan)
   }
 
+  /** See `DataDirectory.recordLevel`. */
+  recordLevel(): Promise<void> {
+    return this.#directory.recordLevel()
+  }
+
   /** Marks the directory as complete, and unlocks it. */
   async finish(report: Entry): Promise<void> {
     await this.#write(RESTORED_FILE, report)

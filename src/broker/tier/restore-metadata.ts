@@ -1,6 +1,8 @@
 // Writes the metadata of a snapshot as that of a single broker in the cluster's new life.
 import {
   SECURITY_FEATURE,
+  HISTORY_LEVEL,
+  hasLevel,
   QUEUE_FEATURE,
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
@@ -9,6 +11,7 @@ import { inheritedRetryId } from '../../cluster/links/retries.ts'
 import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { POLICY_PROPERTY } from '../../cluster/security/policies.ts'
+import { revokedSubjects } from '../../cluster/security/revoked.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { SUCCESSOR_PROPERTY } from '../../cluster/links/successors.ts'
@@ -111,7 +114,9 @@ export async function writeMetadata(
     const next = image.state.nextProducerId + MIRRORED_IDS_SKIPPED
     records.push({ kind: 'producerIds', brokerId: -1, brokerEpoch: -1, next })
   }
-  if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
+  if (hasLevel(image, HISTORY_LEVEL) && revokedSubjects(image.security).length > 0)
+    records.unshift({ kind: 'feature', name: SECURITY_FEATURE.name, level: HISTORY_LEVEL })
+  else if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
   if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) records.unshift(QUEUE_FEATURE)
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {

@@ -13,6 +13,7 @@
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch } from '../../base/units.ts'
+import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
@@ -361,9 +362,10 @@ interface Restoring extends Work, Pick<Entry, 'life' | 'names'> {
 async function writeDirectory(
   given: RestorePorts,
   settings: Settings,
-  { disk, notes }: RestoreJournal<Entry>,
+  journal: RestoreJournal<Entry>,
   { snapshot, decisions, life, names, tails, warn }: Restoring,
 ): Promise<Written> {
+  const { disk, notes } = journal
   const { store, crypto } = given
   const image = decodeSnapshot(snapshot.metadata)
   const plan = planOf(image, decisions)
@@ -413,6 +415,7 @@ async function writeDirectory(
     )
     for (const record of rollbacks) await node.propose(encodeEntry([record]))
     const restored = node.image()
+    if (hasLevel(restored, HISTORY_LEVEL)) await journal.recordLevel()
     const idOf = (oldId: string): string | undefined =>
       restored.topicByName(image.topicById(oldId)?.name ?? '')?.id
     const starts = await startEmptyTopics(ports, { image, plan, found }, restored)

@@ -36,6 +36,8 @@ test('a restore lists the users to create, and revives no replaced password', as
   const { out, err } = await restore()
   expect(JSON.parse(out)).toMatchObject({ usersToCreate: ['admin', 'app'] })
   expect(err).toContain('unchanged users: kept\n')
+  // Older versions would ignore the revocation of `gone`.
+  expect(JSON.parse(stage.read('data/meta.json'))).toMatchObject({ format: 5 })
   await expect(stage.start({ 'authorizer.class.name': '' })).rejects.toThrow('lacks authorizer')
   await stage.start()
   const attempts = ['kept first', 'gone first', 'admin secure/admin/password', 'admin third']

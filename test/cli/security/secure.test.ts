@@ -213,9 +213,11 @@ test('moved folders work alone, and encryption leaves no plain record on disk', 
   const profile = '--profile ~/admin/profile.yaml'
   await stage.ok(`topic create t ${profile}`)
   await stage.ok(`produce t ${profile}`, { input: ['confidential\n'] })
+  await stage.ok(`user revoke leaver ${profile}`)
   await stage.start({}, 'broker-1')
   expect(await stage.ok(`consume t --until-end ${profile}`)).toBe('confidential\n')
   expect(filesWith('confidential')).toEqual([])
+  expect(JSON.parse(stage.read('data/meta.json'))).toMatchObject({ format: 5, isEncrypted: true })
 })
 
 test('a running broker serves a renewed certificate on all four ports', async () => {
