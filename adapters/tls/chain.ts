@@ -10,6 +10,9 @@ const SEQUENCE = 0x30
 const BIT_STRING = 0x03
 const VERSION_3 = 'a003020102'
 const RSA_PSS = '2a864886f70d01010a'
+/** The extension keyUsage, up to its first eight bits. */
+const KEY_USAGE = /^30..0603551d0f(?:0101..)?04..03....(..)/
+const KEY_CERT_SIGN = 0x04
 /** The digest of a signature, by the OID of RSA, ECDSA or RSA-PSS's parameter. Ed25519 has none. */
 const DIGESTS = [
   [/2a864886f70d01010b|2a8648ce3d040302|608648016503040201/, 'sha256'],
@@ -46,7 +49,7 @@ function parse(der: Uint8Array) {
   const [body, algorithm, signature, surplus] = elementsOf(outer?.content)
   if (der[0] !== SEQUENCE || trailer || surplus || !body) return null
   if (signature?.whole[0] !== BIT_STRING || signature.content[0] !== 0) return null
-  const [version, , signedAlgorithm] = elementsOf(body.content)
+  const [version, , signedAlgorithm, ...fields] = elementsOf(body.content)
   const name = hexOf(algorithm)
   if (hexOf(version) !== VERSION_3 || hexOf(signedAlgorithm) !== name) return null
   const certificate = new X509Certificate(der)
@@ -66,7 +69,11 @@ function parse(der: Uint8Array) {
       return false
     }
   }
-  return { certificate, isSignedBy }
+  // Deno's `ca` ignores the key usage, and its `checkIssued` refuses valid chains.
+  const extensions = elementsOf(elementsOf(fields.at(-1)?.content)[0]?.content)
+  const [usage = 'ff'] = extensions.flatMap((one) => KEY_USAGE.exec(hexOf(one))?.[1] ?? [])
+  const isIssuer = certificate.ca && (parseInt(usage, 16) & KEY_CERT_SIGN) !== 0
+  return { certificate, isIssuer, isSignedBy }
 }
 
 /** Whether a server's chain in DER, its own certificate first, leads to one of the anchors. */
@@ -83,7 +90,7 @@ export function isSignedChain(
   for (const { isSignedBy } of reached) {
     if (anchors.some((anchor) => isSignedBy(anchor) && isValid(anchor))) return true
     for (const other of others) {
-      if (other?.certificate.ca && isValid(other.certificate) && isSignedBy(other.certificate))
+      if (other?.isIssuer && isValid(other.certificate) && isSignedBy(other.certificate))
         reached.add(other)
     }
   }

@@ -137,6 +137,8 @@ function explain(
         `access denied (${detail}); give the credentials ${hints.permission[action]}`,
       ]
     case 'unreachable':
+      if (code.includes('LEAF_SIGNATURE'))
+        return ['retry', `its certificate is refused (${detail}); check the CA, or Deno's limits`]
       return [
         'retry',
         `the store cannot be reached (${detail}); check its endpoint and the network`,

@@ -51,7 +51,9 @@ const pinned = openssl('localhost', NAMED)
 const oldRoot = await asVersion1(await authority('old', null))
 const stranger = await authority('ca', null)
 const forgedIssuer = await asVersion1(await authority('issuing', ca))
-const anchors = chain(ca, rsa, p384, p521, ed25519, pinned, oldRoot)
+/** Deno cannot check its signature, so it is listed beside its CA. */
+const listed = openssl('listed', `${LEAF} -sha256`, p521)
+const anchors = chain(ca, rsa, p384, p521, ed25519, pinned, listed, oldRoot)
 const caFile = folder.write('ca.pem', anchors.cert)
 const limited = (extension: string) => openssl('issuing', `${EC} -addext ${extension}`, rsa)
 const last = limited('basicConstraints=CA:TRUE,pathlen:0')
@@ -69,6 +71,7 @@ const VALID = {
   p521: openssl('server', `${LEAF} -sha512`, p521),
   ed25519: openssl('server', LEAF, ed25519),
   pinned,
+  listed,
 }
 const INVALID = {
   'forged version 1': await forgedVersion1(ca),
@@ -84,6 +87,7 @@ const INVALID = {
     padding,
   ),
   'for clients, padded': chain(await issue('localhost', ca, { hosts: [] }), forgedIssuer),
+  'of an issuer that may not sign': await below(limited('keyUsage=critical,digitalSignature')),
   expired: await issue('server', ca, { notAfterMs: Date.now() - DAY_MS }),
   misnamed: await issue('server', ca, { hosts: ['example.test'] }),
 }
@@ -134,13 +138,15 @@ const ALL = Object.keys(VALID).sort()
 
 /** Deno takes a CA as a server's own certificate only from a list that node:tls was given. */
 const ISSUED = ALL.filter((name) => name !== 'pinned')
+/** Deno's fetch ignores a CA's key usage, and shows no chain that a guard could check. */
+const FETCHED = [...ISSUED, 'of an issuer that may not sign'].sort()
 
 describe.each(['node', 'deno run -A', 'bun'])('%s', (command) => {
   test.each(['s3', 'azure', 'gcs', 'kms', 'sts', 'redis', 'cli'])(
     'the %s client reaches exactly the valid servers',
     async (kind) => {
       const names = await reached(command, kind, { NODE_EXTRA_CA_CERTS: caFile })
-      expect(names).toEqual(command.startsWith('deno') && kind === 'kms' ? ISSUED : ALL)
+      expect(names).toEqual(command.startsWith('deno') && kind === 'kms' ? FETCHED : ALL)
     },
   )
 })
