@@ -105,6 +105,8 @@ const echo = async (body: Uint8Array<ArrayBuffer>): Promise<unknown> =>
 check(JSON.stringify(await echo(new Uint8Array(99_999).fill(5))).includes('99999'), 'echo')
 check(JSON.stringify(await (await fetch(`${at}/echo`)).json()).includes('"GET"'), 'no body')
 check((await (await fetch(`${at}/peer`)).text()).includes('127.0.0.1'), 'address of the peer')
+const token = { authorization: 'x'.repeat(32_768) }
+check((await (await fetch(`${at}/echo`, { headers: token })).text()) !== '', 'the longest token')
 const thrown = await fetch(`${at}/throw`)
 check(thrown.status === 500 && !(await thrown.text()).includes('secret'), 'a bare 500')
 

@@ -39,6 +39,9 @@ const IDLE_SECONDS_MAX = 255
 export function serveOnBun(fetch: Fetch, address: Address, limits: HttpLimits): HttpServer {
   const runtime = (globalThis as { Bun?: Bun }).Bun
   assert(runtime !== undefined, 'Bun.serve is used in Bun only')
+  // Bun.serve has no option for this limit, and takes the one of the process.
+  const http: { maxHeaderSize: number } = process.getBuiltinModule('node:http')
+  http.maxHeaderSize = Math.max(http.maxHeaderSize, limits.headerBytesMax)
   const idleSeconds = Math.ceil(Math.max(limits.idleMs, limits.keepAliveMs) / 1000)
   const sockets = new BunSockets(limits.idleMs)
   const handle = async (request: Request, bunServer: BunServer): Promise<Response | undefined> => {
