@@ -1,8 +1,8 @@
 // Follows an auth file. It compares the content, because editors, symbolic links and mounted
 // secrets replace files in ways that a watch misses. A change counts once two reads agree, so a
-// half-written file does not. A broken or missing file leaves the last settings in force.
+// half-written file does not. A broken, empty or missing file leaves the last settings in force.
 import { equalBytes } from '../../src/base/bytes.ts'
-import { asError } from '../../src/base/errors.ts'
+import { asError, UsageError } from '../../src/base/errors.ts'
 import type { Cancel } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import { parseAuthSettings, type LiveGuard } from './settings.ts'
@@ -28,8 +28,10 @@ export function followAuthFile(file: AuthFile, guard: LiveGuard, log: Telemetry[
     seen = last && equalBytes(last.bytes, bytes) ? last : { bytes, isJudged: false }
     if (seen !== last || seen.isJudged) return
     seen.isJudged = true
-    const settings = parseAuthSettings(path, (await file.decode(bytes)).content)
+    const { content = null } = await file.decode(bytes)
+    const settings = parseAuthSettings(path, content)
     if (fault === null && JSON.stringify(settings) === JSON.stringify(guard.settings)) return
+    if (content === null) throw new UsageError("It is empty; write 'keys: []' to remove all keys")
     fault = null
     guard.reload(settings)
     log('info', 'auth file reloaded', { path, keys: settings.keys.length })

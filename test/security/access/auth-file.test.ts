@@ -6,7 +6,7 @@ import { createGateway } from '../../../edge/gateway.ts'
 import { authWith, doorOf, key, ports, statusOf } from '../../edge/secured/stage.ts'
 import { openGateway } from '../../edge/support.ts'
 
-test('A broken, missing or half-written file changes nothing, and a valid one all', async () => {
+test('A broken, empty, missing or half-written file changes nothing, and a valid one all', async () => {
   const first = authWith({ kept: ['admin:*'], leaked: ['read:*'] })
   let timer = Promise.withResolvers<() => void>()
   const after = (_: number, run: () => void) => (timer.resolve(run), () => undefined)
@@ -15,16 +15,16 @@ test('A broken, missing or half-written file changes nothing, and a valid one al
   const door = doorOf((path, init) => app.request(path, init))
   const [read, log] = [vi.fn<() => Promise<Uint8Array>>(), vi.fn<(level: string) => void>()]
   const decode = (bytes: Uint8Array) =>
-    Promise.resolve({ content: JSON.parse(String(bytes)) as unknown })
+    Promise.resolve({ content: JSON.parse(String(bytes) || 'null') as unknown })
   followAuthFile(
     { path: 'auth', read, decode },
     { ...guard, clock: { ...ports.clock, after } },
     log,
   )
-  const poll = async (...contents: (object | null)[]): Promise<void> => {
+  const poll = async (...contents: (object | '' | null)[]): Promise<void> => {
     for (const content of contents) {
       if (content === null) read.mockRejectedValue(new Error('ENOENT'))
-      else read.mockResolvedValue(Buffer.from(JSON.stringify(content)))
+      else read.mockResolvedValue(Buffer.from(content && JSON.stringify(content)))
       const run = await timer.promise
       timer = Promise.withResolvers()
       run()
@@ -38,12 +38,12 @@ test('A broken, missing or half-written file changes nothing, and a valid one al
   })
   const link = `GET ${((await signed.json()) as { url: string }).url}`
   const tail = await door({}, link)
-  await poll({}, { keys: 1 }, { keys: 1 }, { keys: 1 }, null, null)
+  await poll({}, { keys: 1 }, { keys: 1 }, { keys: 1 }, null, null, '', '')
   expect(await statusOf(door({}, link))).toBe(200)
   const origin = 'https://app.test'
   const next = { ...authWith({ kept: [] }), origins: [origin] }
   await poll(next, next, next)
-  expect(log.mock.calls.map(([level]) => level)).toEqual(['error', 'error', 'info'])
+  expect(log.mock.calls.map(([level]) => level)).toEqual(['error', 'error', 'error', 'info'])
   expect(await statusOf(door({}, link))).toBe(401)
   expect(await tail.text()).toContain('unauthenticated')
   const { status, headers } = await door({ ...key('kept'), origin }, 'GET /v1/topics')
