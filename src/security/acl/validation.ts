@@ -19,8 +19,10 @@ import { nameOf } from './names.ts'
 /** Maximum length of a resource name, a principal or a host. */
 const ACL_TEXT_LENGTH_MAX = 1024
 
-const ROLE_NAME = /^[\w.-]{1,249}$/
-const ROLE_NAME_RULE = "A role's name has 1 to 249 ASCII letters, digits, '.', '_' or '-'."
+/** Admits the groups of identity providers, such as `/staff` and `Domain Users`. */
+const ROLE_NAME = /^(?!Role:|\s)[^*\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]{1,1000}(?<!\s)$/u
+const ROLE_NAME_RULE =
+  "A role's name has 1 to 1000 printable characters, without *, Role: or a space at either end."
 
 function codeFault(item: AclFilter, excluded: readonly string[]): string | null {
   const fields: readonly (readonly [string, Codes, number])[] = [

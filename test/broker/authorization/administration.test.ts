@@ -115,8 +115,8 @@ test(
     const valid = [
       change('b', 'User:x'),
       change('a', 'User:y'),
-      change('c', 'User:x'),
-      change('c', 'User:x', false),
+      change('Domain Users', 'User:x'),
+      change('Domain Users', 'User:x', false),
     ]
     const invalid = [
       change('', 'User:x'),
