@@ -9,7 +9,7 @@ import { JWT_LENGTH_MAX, TOO_LONG } from '../../src/security/jwt/verifier.ts'
 import { unauthenticated } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { holderOf } from './delegation.ts'
-import type { JwtIssuers } from './jwt.ts'
+import type { ClusterIssuers, JwtIssuers } from './jwt.ts'
 import type { Links } from './links.ts'
 import type { Principal } from './permissions.ts'
 import { isStreamToken, type StreamTokens } from './stream-tokens.ts'
@@ -71,7 +71,10 @@ export class Auth {
   }
 
   /** Returns the request's principal. Throws a 401 problem, or `retry` if a verifier is down. */
-  async authenticate(credentials: RequestCredentials): Promise<Principal | Unauthenticated> {
+  async authenticate(
+    credentials: RequestCredentials,
+    cluster?: ClusterIssuers,
+  ): Promise<Principal | Unauthenticated> {
     const { keys, signers, users } = this.#deps
     const { urlToken, signedUrl } = credentials
     const authorization = credentials.header('authorization')
@@ -79,7 +82,7 @@ export class Auth {
     const presented = [authorization, key, urlToken, signedUrl].filter((value) => value !== null)
     // Two credentials could name different principals, which would make the request ambiguous.
     if (presented.length > 1) return 'invalid'
-    if (authorization !== null) return this.#fromHeader(authorization, credentials.host)
+    if (authorization !== null) return this.#fromHeader(authorization, credentials.host, cluster)
     if (key !== null) return keys.find(key) ?? 'invalid'
     if (signedUrl !== null) {
       return holderOf((await signers?.links.verify(signedUrl)) ?? null, this.#deps) ?? 'invalid'
@@ -104,7 +107,11 @@ export class Auth {
     return isSigned && basisIn(this.#deps) === basisIn(earlier.#deps)
   }
 
-  async #fromHeader(header: string, host: string): Promise<Principal | Unauthenticated> {
+  async #fromHeader(
+    header: string,
+    host: string,
+    cluster?: ClusterIssuers,
+  ): Promise<Principal | Unauthenticated> {
     const { keys, issuers, signers } = this.#deps
     const [, scheme = '', token = ''] = AUTHORIZATION.exec(header) ?? []
     if (scheme.toLowerCase() === 'basic') return this.#login(parseBasic(token), host)
@@ -112,7 +119,7 @@ export class Auth {
     if (isStreamToken(token)) {
       return holderOf((await signers?.tokens.verify(token)) ?? null, this.#deps) ?? 'invalid'
     }
-    const known = keys.find(token) ?? (await issuers.verify(token))
+    const known = keys.find(token) ?? (await issuers.verify(token, cluster))
     return known ?? this.#login(JWT.test(token) ? { token } : null, host)
   }
 

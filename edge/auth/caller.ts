@@ -42,6 +42,8 @@ export function refusalOf(principal: Principal, policy: Policy, wallMs: number):
   const { user, issuer, certificateKey, stamp = null, expiresAtMs, isUnbound } = principal
   if (isUnbound === true) return 'it names no valid user'
   if (wallMs >= (expiresAtMs ?? Infinity)) return 'it has expired'
+  if ('denyStamp' in principal && principal.denyStamp !== policy.guard.authorizer.denyStamp)
+    return 'the denied roles have changed'
   if (stamp !== null) return policy.hasStamp(stamp) ? null : 'its password or token has ended'
   if (policy.isRevoked(user)) return 'its user is revoked'
   if (certificateKey && policy.isRevoked(certificateKey)) return 'its certificate is revoked'

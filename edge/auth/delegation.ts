@@ -1,6 +1,7 @@
 // Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer,
 // within the credential's scope. Every use is decided anew, so the holder loses a right when the
 // issuer does. Without a secured cluster only a key binds them. Otherwise the scope alone decides.
+import type { Authorizer } from '../../src/security/acl/authorizer.ts'
 import { userPrincipal } from '../../src/security/identity.ts'
 import type { ApiKeys } from './api-keys.ts'
 import type { JwtIssuers } from './jwt.ts'
@@ -11,7 +12,14 @@ export type Binding =
   | { readonly keyStamp: string }
   | Pick<
       Principal,
-      'user' | 'grants' | 'stamp' | 'expiresAtMs' | 'issuer' | 'certificateKey' | 'roles'
+      | 'user'
+      | 'grants'
+      | 'stamp'
+      | 'expiresAtMs'
+      | 'issuer'
+      | 'certificateKey'
+      | 'roles'
+      | 'denyStamp'
     >
 
 /** The verified content of a token or link. */
@@ -23,10 +31,14 @@ export interface Delegation {
   readonly binding: Binding | null
 }
 
-/** Describes an issuer. Only the grants that overlap `scope` are kept, so URLs stay short. */
-export function bindingOf(from: Principal, scope: readonly Grant[]): Binding {
-  const { user, keyStamp, issuer, certificateKey, roles, stamp = null, expiresAtMs = null } = from
+/**
+ * Describes an issuer. Only the grants that overlap `scope` and the roles that have ACLs are kept,
+ * so URLs stay short and disclose little.
+ */
+export function bindingOf(from: Principal, scope: readonly Grant[], rules?: Authorizer): Binding {
+  const { user, keyStamp, issuer, certificateKey, stamp = null, expiresAtMs = null } = from
   if (keyStamp !== undefined) return { keyStamp }
+  const roles = from.roles && rules?.withAcls(from.roles)
   const overlaps = (held: Grant): boolean =>
     scope.some((wanted) => covers(held, wanted) || covers(wanted, held))
   return {
@@ -37,6 +49,7 @@ export function bindingOf(from: Principal, scope: readonly Grant[]): Binding {
     ...(issuer && { issuer }),
     ...(certificateKey && { certificateKey }),
     ...(roles && { roles }),
+    ...(rules && roles?.length !== from.roles?.length && { denyStamp: rules.denyStamp }),
   }
 }
 

@@ -153,9 +153,14 @@ async function authenticate(
   route: GuardedRoute,
   credentials: RequestCredentials,
 ): Promise<Principal> {
-  const found = await auth.authenticate(credentials)
+  let refreshed: Promise<void> | null | undefined
+  const found = await auth.authenticate(credentials, async () => {
+    route.hint?.(context)
+    await (refreshed = cluster?.refresh(callOf(context, clock)))
+    return cluster?.policy()?.issuers
+  })
   if (typeof found !== 'string') route.hint?.(context)
-  if (cluster !== null) await cluster.refresh(callOf(context, clock))
+  if (cluster !== null) await (refreshed ?? cluster.refresh(callOf(context, clock)))
   const policy = cluster?.policy() ?? null
   const principal = found === 'missing' && policy?.allowsAnonymous ? auth.anonymous : found
   // A gateway must be able to tell its own rejection from that of its user.

@@ -11,10 +11,11 @@ import {
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
+import type { ClusterIssuer } from '../../src/security/gateway-policy.ts'
 import { userPrincipal } from '../../src/security/identity.ts'
-import { rolesOf } from '../../src/security/jwt/groups.ts'
+import { roleReader, type RoleReader } from '../../src/security/jwt/groups.ts'
 import { KeySet } from '../../src/security/jwt/key-set.ts'
-import { JWT_LENGTH_MAX, verifyJwt } from '../../src/security/jwt/verifier.ts'
+import { hasAudience, JWT_LENGTH_MAX, verifyJwt } from '../../src/security/jwt/verifier.ts'
 import { userNameProblem } from '../../src/security/sasl/user-name.ts'
 import { ProblemError, unauthenticated } from '../problems.ts'
 import { parseGrant, type Grant, type Principal } from './permissions.ts'
@@ -30,9 +31,9 @@ export interface JwtIssuer {
   readonly algorithm: (typeof JWT_ALGORITHMS)[number]
   /** The URL of the issuer's key set (JWKS), or the key set itself. */
   readonly keys: string | JSONWebKeySet
-  /** The claim with the user name. Defaults to `sub`. */
+  /** The claim with the user name. Defaults to the brokers' claim, or `sub`. */
   readonly subjectClaim?: string | undefined
-  /** The claim whose groups are roles. */
+  /** The claim whose groups are roles. Defaults to the brokers' claim. */
   readonly groupsClaim?: string | undefined
   /** The claims with grants. Defaults to the first of `scope`, `scp` and `roles` in the token. */
   readonly grantClaims?: readonly string[] | undefined
@@ -53,7 +54,11 @@ const GRANT_CLAIMS = ['scope', 'scp', 'roles']
 
 interface TrustedIssuer extends JwtIssuer {
   readonly find: CompactVerifyGetKey
+  readonly rolesOf: RoleReader
 }
+
+/** Loads the issuers of a secured cluster. It is called only for a valid token. */
+export type ClusterIssuers = () => Promise<readonly ClusterIssuer[] | undefined>
 
 /** The ports of the issuers. */
 export interface IssuerPorts {
@@ -76,7 +81,7 @@ export class JwtIssuers {
       issuers.map((entry) => {
         const known = before && before.#issuers.get(entry.issuer)
         const find = known?.keys === entry.keys ? known.find : keysOf(entry, ports)
-        return [entry.issuer, { ...entry, find }]
+        return [entry.issuer, { ...entry, find, rolesOf: roleReader(ports.log) }]
       }),
     )
   }
@@ -90,7 +95,7 @@ export class JwtIssuers {
    * Returns the token's principal, or null if the token is untrusted, altered, expired or meant for
    * another audience. Throws `retry` if the issuer's keys cannot be fetched.
    */
-  async verify(token: string): Promise<Principal | null> {
+  async verify(token: string, cluster?: ClusterIssuers): Promise<Principal | null> {
     if (token.length > JWT_LENGTH_MAX) return null
     try {
       const issuer = this.#issuers.get(decodeJwt(token).iss ?? '')
@@ -105,7 +110,7 @@ export class JwtIssuers {
       }
       const result = await verifyJwt(token, rules, this.#clock.wallMs())
       if ('problem' in result) return null
-      return principalOf(issuer, result.claims)
+      return principalOf(issuer, result.claims, await cluster?.())
     } catch (error) {
       if (error instanceof OperatingError || error instanceof ProblemError) throw error
       // decodeJwt throws for a malformed token.
@@ -146,11 +151,25 @@ async function download(fetch: FetchImplementation, url: string): Promise<string
   throw new OperatingError('retry', `Cannot read the URL: ${reason}`)
 }
 
-function principalOf(trusted: JwtIssuer, payload: JWTPayload): Principal | null {
-  const { issuer, subjectClaim = 'sub', grantClaims, grantPrefix } = trusted
+/** A token that the brokers accept too has one identity, or it would evade a revocation. */
+function principalOf(
+  trusted: TrustedIssuer,
+  payload: JWTPayload,
+  cluster: readonly ClusterIssuer[] = [],
+): Principal | null {
+  const { issuer, grantClaims, grantPrefix } = trusted
+  const known = cluster.filter((one) => one.issuer === issuer)
+  const shared = known.find((one) => hasAudience(payload, one.audiences))
+  const claimOf = (field: 'subjectClaim' | 'groupsClaim'): string | undefined => {
+    const name = shared?.[field] || trusted[field]
+    if (name === (trusted[field] ?? name)) return name
+    throw unauthenticated(`its issuer's ${field} must be ${name}, as on the brokers`)
+  }
+  const subjectClaim = claimOf('subjectClaim') ?? 'sub'
+  const groupsClaim = claimOf('groupsClaim') ?? known.find((one) => one.groupsClaim)?.groupsClaim
   const { [subjectClaim]: sub, exp = 0 } = payload
   const claims = grantClaims ?? GRANT_CLAIMS.filter((name) => name in payload).slice(0, 1)
-  const groups = rolesOf(payload, trusted.groupsClaim)
+  const groups = trusted.rolesOf(payload, groupsClaim)
   if (typeof sub !== 'string' || sub === '') return null
   if ('problem' in groups) throw unauthenticated(groups.problem)
   return {

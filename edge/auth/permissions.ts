@@ -53,6 +53,8 @@ export interface Principal {
   readonly certificateKey?: string
   /** The roles that an identity provider has given. */
   readonly roles?: readonly string[]
+  /** The authorizer's `denyStamp` at the time when roles without ACLs were left out. */
+  readonly denyStamp?: number
   /** Wall time at which the credential ends. */
   readonly expiresAtMs?: number | null
   /** Marks a token or link that names no valid user. A secured cluster refuses it. */

@@ -65,6 +65,11 @@ export const POLICY: z.ZodMiniType<PolicyDocument> = z.object({
   stamps: z.array(text),
   revoked: names,
   reserved: names,
+  issuers: z.exactOptional(
+    z.array(
+      z.object({ issuer: text, audiences: z.array(text), subjectClaim: text, groupsClaim: text }),
+    ),
+  ),
 })
 
 /** The request of `logins`. */

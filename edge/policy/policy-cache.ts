@@ -182,7 +182,7 @@ export class PolicyCache {
     const stamps = new Set(document.stamps)
     const revoked = new Set(document.revoked)
     const isRevoked = (subject: string): boolean => revoked.has(subject)
-    const { allowsAnonymous, reserved = [] } = document
+    const { allowsAnonymous, reserved = [], issuers = [] } = document
     const hasStamp = (stamp: string): boolean => stamps.has(stamp)
     this.#quotaSet = new Set(document.quotas)
     const policy = {
@@ -193,6 +193,7 @@ export class PolicyCache {
       hasStamp,
       isRevoked,
       reserved,
+      issuers,
     }
     this.#held = { policy, bytes, tag }
   }

@@ -122,7 +122,7 @@ function requireSigners(
 const bind = (caller: Caller, scope: readonly Grant[]): Binding | null =>
   caller.policy === null && caller.principal.keyStamp === undefined
     ? null
-    : bindingOf(caller.principal, scope)
+    : bindingOf(caller.principal, scope, caller.policy?.guard.authorizer)
 
 /** Under ACLs a prefix needs only some matching right, because every use is checked again. */
 function mayDelegate(caller: Caller, grant: Grant): boolean {

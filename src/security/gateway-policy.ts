@@ -21,6 +21,15 @@ export const POLICY_HEARTBEAT_MS = 300_000
 export const RESERVED_NAME =
   'the token names a super user or a trusted gateway; set super.users.from.provider to allow that'
 
+/** An issuer that the brokers trust, and the claims from which they take an identity. */
+export interface ClusterIssuer {
+  readonly issuer: string
+  readonly audiences: readonly string[]
+  readonly subjectClaim: string
+  /** Empty if groups are not roles. */
+  readonly groupsClaim: string
+}
+
 /** The policy as it travels to gateways, in JSON. It contains no secrets. */
 export interface PolicyDocument {
   /** A gateway refuses a format that it does not know. */
@@ -33,9 +42,10 @@ export interface PolicyDocument {
   readonly quotas: readonly Quota[]
   /** The stamps of all passwords and delegation tokens. */
   readonly stamps: readonly string[]
-  /** See `Policy`. Older brokers send neither. */
+  /** See `Policy`. Older brokers send none of these. */
   readonly revoked?: readonly string[]
   readonly reserved?: readonly string[]
+  readonly issuers?: readonly ClusterIssuer[]
 }
 
 /** The policy in force. */
@@ -50,6 +60,8 @@ export interface Policy {
   isRevoked(subject: string): boolean
   /** The principals that an identity provider may not name. */
   readonly reserved: readonly string[]
+  /** The issuers of all listeners, HTTP's first. */
+  readonly issuers: readonly ClusterIssuer[]
 }
 
 /** The credentials of a cluster user. */

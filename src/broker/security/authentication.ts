@@ -10,7 +10,7 @@ import { accessPolicy } from '../../config/security/authorization.ts'
 import { reservedPrincipals } from '../../config/security/http.ts'
 import { jaasUsers } from '../../config/security/jaas.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
-import { JWKS_URL, hasBearerIssuer } from '../../config/security/sasl.ts'
+import { JWKS_URL, bearerIssuer, hasBearerIssuer } from '../../config/security/sasl.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
@@ -252,11 +252,8 @@ export class Authentication implements Authenticator {
     if (readUrl === undefined || !hasBearerIssuer(settings)) return null
     const { BearerTokens } = await import('../../security/sasl/bearer-tokens.ts')
     const rules = {
-      issuer: settings.text('sasl.oauthbearer.expected.issuer') ?? '',
-      audiences: settings.list('sasl.oauthbearer.expected.audience'),
+      ...bearerIssuer(settings),
       clockSkewSeconds: settings.number('sasl.oauthbearer.clock.skew.seconds'),
-      subjectClaim: settings.text('sasl.oauthbearer.sub.claim.name') ?? '',
-      groupsClaim: settings.text('sasl.oauthbearer.groups.claim.name') ?? '',
     }
     return new BearerTokens(rules, {
       clock,

@@ -6,6 +6,8 @@ import { isRevoked, revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
 import type { StoredToken } from '../../cluster/security/security-records.ts'
 import { httpAccess, reservedPrincipals, type HttpAccess } from '../../config/security/http.ts'
+import { listenerSecurity } from '../../config/security/listeners.ts'
+import { bearerIssuer, hasBearerIssuer } from '../../config/security/sasl.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Guard } from '../../security/acl/guard.ts'
@@ -81,6 +83,10 @@ class HttpSecurity implements BrokerSecurity {
       hasStamp: (stamp) => this.#currentStamps().all.has(stamp) || this.#hasTokenStamp(stamp),
       isRevoked: (subject) => isRevoked(deps.member.image().security, subject),
       reserved: reservedPrincipals(read),
+      issuers: [{ name: HTTP_LISTENER }, ...listenerSecurity(read)]
+        .map(({ name }) => read.forListener(name, 'OAUTHBEARER'))
+        .filter(hasBearerIssuer)
+        .map(bearerIssuer),
     }
   }
 
@@ -152,6 +158,7 @@ class HttpSecurity implements BrokerSecurity {
       ].sort(),
       revoked: revokedSubjects(security),
       reserved: this.#policy.reserved,
+      ...(this.#policy.issuers.length > 0 && { issuers: this.#policy.issuers }),
     }
     const bytes = encoder.encode(JSON.stringify(document))
     this.#document = { of: security, bytes, tag: this.#fingerprint(bytes) }

@@ -1,5 +1,6 @@
 // The settings of SASL, OAuth bearer tokens and delegation tokens. Names and defaults are Kafka's,
 // except that SCRAM replaces Kerberos as the default mechanism.
+import type { ClusterIssuer } from '../../security/gateway-policy.ts'
 import { rowsOf } from '../setting.ts'
 import { JAAS } from './jaas.ts'
 import { listenerSecurity } from './listeners.ts'
@@ -65,6 +66,14 @@ function conflict(read: SettingReader): string | null {
 
 /** Whether the settings fully describe an issuer of bearer tokens. */
 export const hasBearerIssuer = (read: SettingReader): boolean => bearerConflict(read) === null
+
+/** Returns that issuer. */
+export const bearerIssuer = (read: SettingReader): ClusterIssuer => ({
+  issuer: read.text('sasl.oauthbearer.expected.issuer') ?? '',
+  audiences: read.list('sasl.oauthbearer.expected.audience'),
+  subjectClaim: read.text('sasl.oauthbearer.sub.claim.name') ?? '',
+  groupsClaim: read.text('sasl.oauthbearer.groups.claim.name') ?? '',
+})
 
 /** The settings of authentication. */
 export const SASL_TABLE: SettingTable = {

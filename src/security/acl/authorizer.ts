@@ -8,6 +8,7 @@
 //
 // An ACL matches the principal itself, `User:*` and the principal's roles. The authorizer reads the
 // current rules before each decision, so it needs no notification of changes.
+import { crc32c } from '../../base/crc32c.ts'
 import { DEAD_JOBS_PREFIX } from '../../services/queues/ports/queues.ts'
 import type { Identity } from '../identity.ts'
 import type { Rule, RulesByPrincipal } from './acl-index.ts'
@@ -115,6 +116,7 @@ export class Authorizer {
   readonly #roles = new Map<string, Set<string>>()
   #rules = NO_RULES
   #version = 0
+  #denyStamp: number | null = null
 
   constructor(policy: AccessPolicy, current: () => AccessRules) {
     this.isEnabled = policy.isEnabled
@@ -126,6 +128,23 @@ export class Authorizer {
   get version(): number {
     this.#refresh()
     return this.#version
+  }
+
+  /** A checksum of the names of the roles that have a deny. It is the same on every server. */
+  get denyStamp(): number {
+    this.#refresh()
+    if (this.#denyStamp !== null) return this.#denyStamp
+    const roles = new Set<string>()
+    for (const { principal, permission } of this.#rules.acls.values())
+      if (permission !== Permission.ALLOW && principal.startsWith(ROLE_PREFIX)) roles.add(principal)
+    return (this.#denyStamp = crc32c(new TextEncoder().encode(JSON.stringify([...roles].sort()))))
+  }
+
+  /** Returns those of the roles that an ACL names. */
+  withAcls(roles: readonly string[]): string[] {
+    this.#refresh()
+    const indexes = [...this.#indexes.values()]
+    return roles.filter((role) => indexes.some(({ all }) => all.has(ROLE_PREFIX + role)))
   }
 
   isSuperUser(principal: string): boolean {
@@ -237,6 +256,7 @@ export class Authorizer {
       this.#roles.set(principal, roles.add(ROLE_PREFIX + role))
     }
     this.#rules = rules
+    this.#denyStamp = null
     this.#version++
   }
 }

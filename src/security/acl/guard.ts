@@ -100,12 +100,14 @@ export class Guard {
 
   /** Records a decision that was made without `check`. */
   record(identity: Identity, action: string, attempt: Attempt, isAllowed: boolean): void {
+    // The metadata does not record who is in a provider's group.
+    const groups = identity.roles && this.authorizer.withAcls(identity.roles).join(', ')
     this.#audit.record({
       identity,
       action,
       resource: resourceText(attempt.resourceType, shortened(attempt.name)),
       outcome: isAllowed ? 'allowed' : 'refused',
-      detail: nameOf(Operation, attempt.operation),
+      detail: nameOf(Operation, attempt.operation) + (groups ? `; groups: ${groups}` : ''),
     })
     if (isAllowed) return
     this.#denials.value++

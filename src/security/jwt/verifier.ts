@@ -54,15 +54,20 @@ function signatureProblem(error: unknown): string {
   return `${MALFORMED}, or its key is unusable`
 }
 
+/** Whether a token is meant for one of the audiences. */
+export function hasAudience(claims: JWTPayload, audiences: readonly string[]): boolean {
+  // Cognito's access tokens name only the client.
+  const named = claims.aud === undefined ? [claims['client_id']] : [claims.aud].flat()
+  return audiences.some((audience) => named.includes(audience))
+}
+
 const isTime = (value: unknown): value is number => Number.isFinite(value)
 
 function checkClaims(claims: JWTPayload, rules: JwtRules, now: number): JwtResult {
   const { issuer, audiences, clockSkewSeconds, ageSecondsMax } = rules
   const { iss, aud, exp, nbf = 0, iat = 0 } = claims
   if (iss !== issuer) return { problem: 'the iss claim is not the expected issuer' }
-  // Cognito's access tokens name only the client.
-  const named = aud === undefined ? [claims['client_id']] : [aud].flat()
-  if (!audiences.some((audience) => named.includes(audience))) {
+  if (!hasAudience(claims, audiences)) {
     const subject = aud === undefined ? 'the token has no aud, and client_id' : 'the aud claim'
     return { problem: `${subject} lacks the expected audience` }
   }

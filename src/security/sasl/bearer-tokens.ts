@@ -2,7 +2,7 @@
 // if OAUTHBEARER is configured.
 import type { Clock } from '../../ports/clock.ts'
 import { userPrincipal } from '../identity.ts'
-import { rolesOf } from '../jwt/groups.ts'
+import { roleReader, type RoleReader } from '../jwt/groups.ts'
 import type { KeySetDeps } from '../jwt/key-set.ts'
 import { KeySet } from '../jwt/key-set.ts'
 import type { JwtRules } from '../jwt/verifier.ts'
@@ -27,10 +27,12 @@ export class BearerTokens {
   readonly keys: KeySet
   readonly #clock: Pick<Clock, 'wallMs'>
   readonly #rules: BearerRules & JwtRules
+  readonly #rolesOf: RoleReader
 
   constructor(rules: BearerRules, deps: KeySetDeps & { readonly clock: Pick<Clock, 'wallMs'> }) {
     this.keys = new KeySet(deps)
     this.#clock = deps.clock
+    this.#rolesOf = roleReader((...line) => deps.telemetry.log(...line))
     this.#rules = { ...rules, algorithms: ALGORITHMS, keys: this.keys.find }
   }
 
@@ -46,7 +48,7 @@ export class BearerTokens {
     }
     const problem = userNameProblem(user)
     if (problem !== null) return rejected(`the ${subjectClaim} claim is invalid. ${problem}`)
-    const groups = rolesOf(result.claims, this.#rules.groupsClaim)
+    const groups = this.#rolesOf(result.claims, this.#rules.groupsClaim)
     if ('problem' in groups) return rejected(groups.problem)
     // A token that only the clock skew admits still needs a session with a positive lifetime.
     const expiresAtMs = 1000 * (exp * 1000 > nowMs ? exp : exp + clockSkewSeconds)

@@ -66,7 +66,7 @@ export class Site {
   admin: Credentials = {}
   readonly #servers: { close(): Promise<unknown> }[] = []
 
-  async open(users: readonly string[]): Promise<void> {
+  async open(users: readonly string[], more: Record<string, string> = {}): Promise<void> {
     this.stage.port = await freeBasePort()
     const hosts = BROKERS.map((at) => `127.0.0.1:${this.stage.port + at}`)
     await this.stage.ok(`secure init --dir ~/secure --broker ${hosts.join()}`)
@@ -86,6 +86,7 @@ export class Site {
       'http.auth.file': this.stage.path('auth.yaml'),
       'offsets.topic.num.partitions': '1',
       'journal.file.bytes': '4194304',
+      ...more,
     }
     const starting = BROKERS.map(async (at) => {
       const configFile = this.stage.path(`secure/broker-${at + 1}/stratalog.yaml`)

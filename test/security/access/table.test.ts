@@ -289,6 +289,7 @@ test.each([
   ['500 groups', { groups: [...MANY, 'staff'] }, 200],
   ['700 groups', { groups: [...MANY, ...MANY.slice(299), 'staff'] }, 401],
   ['omitted groups', { _claim_names: { groups: 'src1' } }, 401],
+  ['a hint at groups', { hasgroups: true }, 401],
   ['malformed groups', { groups: [{ name: 'staff' }] }, 401],
   ["a super user's name", { sub: 'admin' }, 401],
   ["a trusted gateway's name", { sub: 'gateway' }, 401],

@@ -20,12 +20,15 @@ const KEYS = [
   { kty: 'oct', kid: 'oct', k: part('shared') },
 ]
 
-function setUp(subjectClaim = 'sub') {
+function setUp(subjectClaim = 'sub', more = {}) {
   const state = { elapsedMs: 0, document: JSON.stringify({ keys: KEYS }) }
   const clock = { wallMs: () => NOW * 1000, monotonicMs: () => state.elapsedMs }
   const [read, log] = [vi.fn(async () => state.document), vi.fn()]
   const rules = { issuer: CLAIMS.iss, audiences: ['logs'], clockSkewSeconds: 30, subjectClaim }
-  const tokens = new BearerTokens(rules, { clock, read, telemetry: { log }, refreshMs: 60_000 })
+  const tokens = new BearerTokens(
+    { ...rules, ...more },
+    { clock, read, telemetry: { log }, refreshMs: 60_000 },
+  )
   const accepts = async (token: string) => (await tokens.check(token)).kind === 'accepted'
   return { state, clock, read, log, tokens, accepts }
 }
@@ -157,4 +160,14 @@ test('Cached keys outlast an outage, and other keys get a retriable error', asyn
     await expect(accepts(other.token())).rejects.toMatchObject({ kind: 'retry' })
   }
   expect(log).toHaveBeenCalledOnce()
+})
+
+test('BearerTokens.check() logs the first token without the groups claim', async () => {
+  const { accepts, log } = setUp('sub', { groupsClaim: 'groups' })
+  const counts = []
+  for (const groups of [[], undefined, undefined]) {
+    expect(await accepts(ec.token({ groups }))).toBe(true)
+    counts.push(log.mock.calls.filter(([, text]) => text === 'token has no groups claim').length)
+  }
+  expect(counts).toEqual([0, 1, 1])
 })
