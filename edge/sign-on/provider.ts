@@ -5,10 +5,14 @@ import { decodeJwt, decodeProtectedHeader } from 'jose'
 import * as oauth from 'oauth4webapi'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import { isLeftOut } from '../../src/security/jwt/groups.ts'
+import { JWT_LENGTH_MAX, TOO_LONG } from '../../src/security/jwt/verifier.ts'
 import { isSafeUrl, type SignOn, type SignOnSettings } from './settings.ts'
 import type { Attempt, Tokens } from './tokens.ts'
 
 const REQUEST_MS_MAX = 10_000
+/** Assumed for a token with neither `iat` nor `expires_in`. */
+const LIFETIME_S = 300
 const QUOTE_LENGTH_MAX = 300
 /** A longer ID token may not fit into a URL. */
 const HINT_LENGTH_MAX = 4000
@@ -16,7 +20,8 @@ const HINT_LENGTH_MAX = 4000
 /** A provider whose endpoints are known. */
 export interface Provider {
   readonly settings: SignOnSettings
-  readonly clock: Pick<Clock, 'wallMs'>
+  /** Null on a person's machine, whose clock may be wrong. The server judges a token's times. */
+  readonly clock: Pick<Clock, 'wallMs'> | null
   readonly server: oauth.AuthorizationServer
   readonly client: oauth.Client
   readonly auth: oauth.ClientAuth
@@ -91,7 +96,8 @@ export async function discover(
   const takesPost = server.token_endpoint_auth_methods_supported?.includes('client_secret_post')
   const withSecret = takesPost === true ? oauth.ClientSecretPost : oauth.ClientSecretBasic
   const auth = clientSecret === undefined ? oauth.None() : withSecret(clientSecret)
-  return { settings, clock, server, client: { client_id: clientId }, auth, options }
+  const client = { client_id: clientId, ...(!clock && { [oauth.clockTolerance]: 2 ** 32 }) }
+  return { settings, clock, server, client, auth, options }
 }
 
 /** Refuses a page to which the provider must not send a code. `origins` are the server's own. */
@@ -197,20 +203,28 @@ export function tokensOf(
   const { id_token: idToken } = result
   const token = settings.token === 'id' ? idToken : result.access_token
   if (token === undefined) throw refusal('The identity provider sent no ID token')
-  const { alg, iss, aud = settings.clientId, exp } = decoded(token)
-  const lifetimeMs = Math.round(Number(exp) * 1000 - clock.wallMs())
+  if (token.length > JWT_LENGTH_MAX)
+    throw refusal(`The identity provider's answer is invalid: ${TOO_LONG}`)
+  const claims = decoded(token)
+  const { alg, iss, aud = settings.clientId, exp, iat = 0 } = claims
+  // Some providers backdate `iat`, and `expires_in` describes only the access token.
+  const leftMs = Number(exp) * 1000 - (clock?.wallMs() ?? iat * 1000)
+  const lifetimeMs = Math.round(
+    Math.min(leftMs, (result.expires_in || (iat ? Infinity : LIFETIME_S)) * 1000),
+  )
   if (!(lifetimeMs > 0)) {
     throw refusal("The identity provider's token has expired or has no exp claim: check the clocks")
   }
   const audiences = [aud].flat()
   // A server that accepts the client as an audience accepts its ID tokens, so no URL may hold one.
   const isHint = !audiences.includes(settings.clientId) && Number(idToken?.length) < HINT_LENGTH_MAX
+  const note = isLeftOut(claims, 'groups') ? ', too many groups' : ''
   return {
     token,
     lifetimeMs,
     refreshToken: result.refresh_token,
     logoutHint: isHint ? idToken : undefined,
-    summary: printable(`issuer ${iss}, audience ${audiences.join(' ')}, algorithm ${alg}`),
+    summary: printable(`issuer ${iss}, audience ${audiences.join(' ')}, algorithm ${alg}${note}`),
   }
 }
 

@@ -34,10 +34,14 @@ export const REFRESH_PAUSE_MS = 5000
 export function phaseOf(held: HeldTokens, nowMs: number): 'fresh' | 'due' | 'expired' {
   const leftMs = held.receivedAtMs + held.lifetimeMs - nowMs
   if (leftMs <= 0) return 'expired'
+  // The clock was set back, so the token's age is unknown.
+  if (nowMs < held.receivedAtMs) return 'due'
   return leftMs < Math.min(MARGIN_MS, held.lifetimeMs / 2) ? 'due' : 'fresh'
 }
 
-/** Explains a server's refusal of a new token. The server itself tells no reason. */
-export const notAccepted = ({ summary }: Tokens): string =>
-  `The server refuses the provider's token (${summary}). Its issuers or sasl.oauthbearer ` +
-  'settings must match, and your access must not be revoked.'
+/** Explains a server's refusal of a new token. The `detail` of its 401 may give a reason. */
+export const notAccepted = ({ summary }: Tokens, detail = ''): string =>
+  `The server refuses the provider's token (${summary}). ` +
+  (detail.startsWith('The credential is refused')
+    ? detail
+    : 'Its issuers or sasl.oauthbearer settings must match, and your access must not be revoked.')

@@ -116,10 +116,8 @@ function renew(): Promise<void> {
 }
 
 /** Returns null if the server refuses the credential. */
-async function sessionOf(options: RequestOptions): Promise<Session | null> {
-  const answer = await api<Session | { status: 401 }>('/v1/session', { ...options, allow: [401] })
-  return 'resources' in answer ? answer : null
-}
+const sessionOf = (options: RequestOptions) =>
+  api<Session | { detail?: string }>('/v1/session', { ...options, allow: [401] })
 
 function adopt(confirmed: Session): void {
   adoptRights(confirmed)
@@ -144,7 +142,8 @@ export async function checkSession(signal?: AbortSignal): Promise<void> {
 async function currentSession(signal: AbortSignal | undefined): Promise<Session | null> {
   await ready()
   const asked = authorization
-  const answer = await sessionOf({ signal, headers: credentials.headers(), isPublic: true })
+  const body = await sessionOf({ signal, headers: credentials.headers(), isPublic: true })
+  const answer = 'resources' in body ? body : null
   const isOutdated = asked !== authorization && (answer === null || tokens === null)
   return isOutdated ? currentSession(signal) : answer
 }
@@ -160,13 +159,16 @@ export async function logIn(login: Login, held: HeldTokens | null = null): Promi
   // `fetch` throws for a header with other characters.
   const answer = /^[ -~]+$/.test(header)
     ? await sessionOf({ headers: { authorization: header }, isPublic: true })
-    : null
-  if (answer === null) {
+    : { detail: '' }
+  if (!('resources' in answer)) {
     const detail =
       'token' in login
         ? 'The key or token is unknown, or has expired.'
         : 'The user name or the password is wrong.'
-    throw new ApiError(401, { title: 'Login failed', detail: held ? notAccepted(held) : detail })
+    throw new ApiError(401, {
+      title: 'Login failed',
+      detail: held ? notAccepted(held, answer.detail) : detail,
+    })
   }
   use(header, held)
   signOnError.set(undefined)

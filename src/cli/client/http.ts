@@ -92,7 +92,10 @@ export async function withHttp<Result>(
   }
   const isGiven = 'security' in flags || hasCredentials(target)
   const saved = isGiven ? null : await savedToken([httpAddress(url)])
-  const login = saved === null ? await loginOf(target, url) : { token: saved }
+  // Only a command that is already running waits for the identity provider.
+  await saved?.()
+  const login =
+    saved === null ? await loginOf(target, url) : { token: () => saved().catch(asUnsent) }
   const trusting = ca === undefined ? null : trustingFetch(ca, cert && key ? { cert, key } : {})
   const options = { url, ...login, ...(trusting && { fetch: trusting.fetch }) }
   try {
@@ -142,6 +145,13 @@ export async function withTable<Result>(
     if (!(error instanceof UnknownOutcomeError)) throw error
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
   }
+}
+
+/** Turns an outage of the identity provider into an error that the client retries. */
+function asUnsent(cause: unknown): never {
+  if (!(cause instanceof OperatingError) || cause.kind !== 'retry') throw cause
+  const problem = { type: 'urn:stratalog:problem:unavailable', detail: cause.message }
+  throw new StratalogError(503, problem, { cause })
 }
 
 function unreachable(url: string, error: Error): OperatingError {

@@ -16,7 +16,17 @@ export async function deviceFlow(provider: Provider, io: Io): Promise<Tokens> {
     const text = 'The identity provider does not offer the device flow; use --token-file'
     throw new OperatingError('refused', text)
   }
-  const parameters = { ...settings.parameters, scope: settings.scope }
+  // Keycloak can demand PKCE in this flow too. Others ignore unknown parameters (RFC 8628, 3.1).
+  const verifier = oauth.generateRandomCodeVerifier()
+  const parameters = {
+    ...settings.parameters,
+    scope: settings.scope,
+    code_challenge: await oauth.calculatePKCECodeChallenge(verifier),
+    code_challenge_method: 'S256',
+  }
+  const additionalParameters = new URLSearchParams(options.additionalParameters)
+  additionalParameters.set('code_verifier', verifier)
+  const proof = { ...options, additionalParameters }
   const device = await oauth
     .deviceAuthorizationRequest(server, client, auth, parameters, options)
     .then((response) => oauth.processDeviceAuthorizationResponse(server, client, response))
@@ -28,7 +38,7 @@ export async function deviceFlow(provider: Provider, io: Io): Promise<Tokens> {
     await pause(seconds * 1000, io.stopped)
     try {
       const code = device.device_code
-      const response = await oauth.deviceCodeGrantRequest(server, client, auth, code, options)
+      const response = await oauth.deviceCodeGrantRequest(server, client, auth, code, proof)
       return tokensOf(provider, await oauth.processDeviceCodeResponse(server, client, response))
     } catch (error) {
       const reason = error instanceof oauth.ResponseBodyError ? error.error : null

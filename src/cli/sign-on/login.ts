@@ -16,8 +16,8 @@ import { hostPortText } from '../values.ts'
 import { deviceFlow } from './device.ts'
 import { changeLogins, httpAddress, kafkaAddresses, readLogins, type SavedLogin } from './saved.ts'
 
-const providerOf = (settings: SignOnSettings) => discover({ settings, fetch }, { wallMs: Date.now })
-const hasStatus = (error: unknown, status: number): boolean =>
+const providerOf = (settings: SignOnSettings) => discover({ settings, fetch }, null)
+const hasStatus = (error: unknown, status: number): error is StratalogError =>
   error instanceof StratalogError && error.status === status
 const overlaps = (login: SavedLogin, addresses: readonly string[]): boolean =>
   addresses.some((address) => login.addresses.includes(address))
@@ -45,7 +45,9 @@ export async function logIn(flags: ClientFlags, io: Io): Promise<void> {
     const { principal } = await new Transport({ ...options, token: tokens.token })
       .json<Session>('/v1/session', { signal: io.stopped })
       .catch((error: unknown) => {
-        throw hasStatus(error, 401) ? new OperatingError('refused', notAccepted(tokens)) : error
+        throw hasStatus(error, 401)
+          ? new OperatingError('refused', notAccepted(tokens, printable(error.detail)))
+          : error
       })
     const addresses = [httpAddress(url), ...(await acceptingBrokers(target, tokens, io))]
     // A replaced login is not revoked: a provider may end all tokens of the person's grant.

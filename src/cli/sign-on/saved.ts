@@ -121,7 +121,7 @@ async function renew(id: string): Promise<HeldTokens> {
     if (login.id !== id || phaseOf(login.tokens, Date.now()) === 'fresh') return login
     const { refreshToken } = login.tokens
     if (refreshToken === undefined) throw ended('Your login has expired')
-    const provider = await discover({ settings: login.settings, fetch }, { wallMs: Date.now })
+    const provider = await discover({ settings: login.settings, fetch }, null)
     const tokens = await refresh(provider, refreshToken).catch((error: unknown) => {
       const isFinal = error instanceof OperatingError && error.kind === 'refused'
       throw isFinal ? ended(`Cannot renew your login. ${error.message}`) : error

@@ -1,11 +1,16 @@
 // Tests `login` and `logout` against oidc-provider and a secured broker, over Kafka and HTTP.
 import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { rmSync, statSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { withHttp } from '../../../src/cli/client/http.ts'
+import type { Io } from '../../../src/cli/io.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { changeLogins, readLogins } from '../../../src/cli/sign-on/saved.ts'
+import { isRetriable } from '../../../src/client/error.ts'
+import { Transport } from '../../../src/client/transport.ts'
 import { CLIENT_SECRET, TestProvider } from '../../edge/sign-on/provider.ts'
 import { runCli, type Outcome, type RunOptions } from '../harness.ts'
 import { Stage } from './stage.ts'
@@ -124,6 +129,40 @@ test('processes on all runtimes share one refresh', async () => {
   expect(provider.counts['grant.success']).toBe(before + 4)
 })
 
+test.each([-180_000, 3_600_000])('a clock that is off by %i ms costs no login', async (ms) => {
+  await logIn()
+  await age(-200_000)
+  stage.write('clock.cjs', `const { now } = Date; Date.now = () => now() + ${ms}`)
+  const env = { ...process.env, NODE_OPTIONS: `--require ${stage.path('clock.cjs')}` }
+  await promisify(execFile)('bin/stratalog', ['table', 'list'], { env })
+  expect((await readLogins())[0]?.tokens.lifetimeMs).toBeCloseTo(600_000, -4)
+  await expectBoth()
+  expect((await readLogins())[0]?.tokens.receivedAtMs).toBeLessThanOrEqual(Date.now())
+})
+
+test('the device flow sends a PKCE challenge, and then its verifier', async () => {
+  const sent = vi.spyOn(globalThis, 'fetch')
+  onTestFinished(() => sent.mockRestore())
+  expect((await logIn()).code).toBe(0)
+  const forms = sent.mock.calls.map(([, init]) => new URLSearchParams(init?.body as string))
+  const field = (name: string): string => forms.find((form) => form.has(name))?.get(name) ?? ''
+  const challenge = createHash('sha256').update(field('code_verifier')).digest('base64url')
+  expect([field('code_challenge_method'), field('code_challenge')]).toEqual(['S256', challenge])
+})
+
+test('a running command retries over HTTP until the provider is back', async () => {
+  provider.tokenSeconds = 5
+  await logIn()
+  const io = { stopped: new AbortController().signal } as Io
+  await withHttp({ profile: stage.path('profile.yaml') }, io, async (options) => {
+    const ask = () => new Transport(options).json('/v1/session', { retriesMax: 0 })
+    await provider.stop()
+    await expect.poll(() => ask().catch(isRetriable), PATIENT).toBe(true)
+    await provider.start()
+    expect(await ask()).toMatchObject({ principal: 'User:ada' })
+  })
+})
+
 test('a consumer outlives its tokens', async () => {
   provider.tokenSeconds = 6
   await logIn()
@@ -157,6 +196,10 @@ test('a failed login says why, and keeps the last one', async () => {
   const saved = stage.read(FILE)
   provider.audience = 'urn:payroll'
   expect(await logIn()).toMatchObject(failure('server refuses .* audience urn:payroll'))
+  provider.claims = { _claim_names: { groups: 'src1' } }
+  expect(await logIn()).toMatchObject(failure('too many groups'))
+  provider.claims = { groups: 'g'.repeat(40_000) }
+  expect(await logIn()).toMatchObject(failure('too long'))
   expect(await logIn({ abort: 'yes' })).toMatchObject(failure('access_denied'))
   provider.tamper = (_, body) => void Object.assign(body, { expires_in: 0.3 })
   expect(await run('login')).toMatchObject(failure('The code has expired'))
@@ -206,4 +249,5 @@ test('a Kafka port without OAUTHBEARER is left out of the login', async () => {
   expect(err).toMatch(/only commands that use HTTP.*OAUTHBEARER is disabled/)
   expect(out).toMatch(/ at https:\S+\n$/)
   expect((await run('table list')).code).toBe(0)
+  expect(await logIn({ login: 'admin' })).toMatchObject(failure('names a super user'))
 })

@@ -20,6 +20,8 @@ export class TestProvider {
   /** The lifetime and the audience of new access tokens. */
   tokenSeconds = 600
   audience = AUDIENCE
+  /** Further claims of new access tokens. */
+  claims = {}
   /** Changes a JSON response on its way out. */
   tamper: ((path: string, body: Record<string, unknown>) => void) | null = null
   readonly counts = { 'grant.success': 0, 'grant.revoked': 0 }
@@ -32,7 +34,7 @@ export class TestProvider {
 
   /** Starts it, or brings it back to its usual behaviour. */
   async start(): Promise<void> {
-    Object.assign(this, { tokenSeconds: 600, audience: AUDIENCE, tamper: null })
+    Object.assign(this, { tokenSeconds: 600, audience: AUDIENCE, claims: {}, tamper: null })
     if (this.#server.listening) return
     this.url ||= `http://127.0.0.1:${await freeBasePort()}`
     if (this.#handle === null) this.#configure()
@@ -131,7 +133,7 @@ export class TestProvider {
         accountId: sub,
         claims: () => ({ sub, roles }),
       }),
-      extraTokenClaims: () => ({ roles }),
+      extraTokenClaims: () => ({ roles, ...this.claims }),
       ttl: {
         ...Object.fromEntries(others.map((kind) => [kind, 600])),
         AccessToken: () => this.tokenSeconds,
