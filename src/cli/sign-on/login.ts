@@ -90,7 +90,10 @@ async function acceptingBrokers(target: Target, { token }: Tokens, io: Io): Prom
     return kafkaAddresses(bootstrap, tls)
   } catch (error) {
     io.stopped.throwIfAborted()
-    const reason = (error as Error).message
+    const reason = (error as Error).message.replace(
+      /(?<=OAUTHBEARER is disabled).*/s,
+      "; add it to the brokers' sasl.enabled.mechanisms",
+    )
     await io.err.write(`note: only commands that use HTTP get this login. ${reason}\n`)
     return []
   }

@@ -246,7 +246,7 @@ test('a Kafka port without OAUTHBEARER is left out of the login', async () => {
   stage.write('auth.json', JSON.stringify(auth))
   await stage.start({ 'http.auth.file': stage.path('auth.json') })
   const { out, err } = await logIn()
-  expect(err).toMatch(/only commands that use HTTP.*OAUTHBEARER is disabled/)
+  expect(err).toMatch(/only commands that use HTTP.*OAUTHBEARER is disabled; .* sasl.enabled/)
   expect(out).toMatch(/ at https:\S+\n$/)
   expect((await run('table list')).code).toBe(0)
   expect(await logIn({ login: 'admin' })).toMatchObject(failure('names a super user'))
