@@ -143,13 +143,14 @@ function bucketOf(
   refusesSecured: boolean,
 ): { readonly archived: ArchiveUpstream; readonly inbox: IntakeStore } {
   const { clock, crypto, compression, keyring = null, sharedBlocks, isolated = false } = options
-  const store = encryptedStore(raw, keyring, { clock })
+  const encryption = { clock, followsBrokers: true }
+  const store = encryptedStore(raw, keyring, encryption)
   const memory = blockMemory(options.cacheBytes)
   const shared = sharedBlocks && keyring ? encryptedBlocks(sharedBlocks, keyring) : sharedBlocks
   const cache = shared ? withSharedCache(memory, shared, store.traits.url) : memory
   const mirrors = (options.mirrors ?? []).map(({ name, store }) => ({
     name,
-    store: encryptedStore(store, keyring, { clock }),
+    store: encryptedStore(store, keyring, encryption),
   }))
   const ports = { store, mirrors, clock, crypto, compression, cache }
   const archived = isolated

@@ -83,6 +83,9 @@ export class Settings {
     brokerSetting(name) === undefined ? null : this.#brokerText(name),
   )
 
+  /** Returns the state of an encrypting store, which outranks the settings. The tier sets it. */
+  encryptionOf: (store: string) => { readonly closure: string } | undefined = () => undefined
+
   constructor(statics: ConfigMap = NONE) {
     this.#statics = statics
   }
@@ -295,7 +298,9 @@ export class Settings {
       return must(this.resolveTopic(setting, configs).value, 'Every topic setting has a default')
     }
     const encrypts = configuredKeys(this.read) !== null && encryptsBucket(this.read)
-    return [...faults, ...topicConflicts({ configs, text, stores, usesStore, encrypts })]
+    const isClosed = (store = MAIN_STORE): boolean =>
+      (this.encryptionOf(store)?.closure ?? 'open') !== 'open'
+    return [...faults, ...topicConflicts({ configs, text, stores, usesStore, encrypts, isClosed })]
   }
 
   /** Resolves every setting of a topic, sorted by name. */

@@ -17,6 +17,8 @@ export interface ConflictContext {
   readonly usesStore: boolean
   /** Whether the broker encrypts the objects that it writes. */
   readonly encrypts: boolean
+  /** Whether a store, by default the main one, takes no plaintext whatever the settings say. */
+  readonly isClosed: (store?: string) => boolean
 }
 
 /** Yields a message for each conflict. */
@@ -71,9 +73,16 @@ function* tableConflicts({ configs, text }: ConflictContext): Generator<string> 
 }
 
 /** Yields the conflicts of a topic with an Iceberg table. */
-function* icebergConflicts({ text, usesStore, encrypts }: ConflictContext): Generator<string> {
+function* icebergConflicts(context: ConflictContext): Generator<string> {
+  const { text, usesStore, encrypts, isClosed } = context
   if (!usesStore) yield 'iceberg.enable=true needs an object store: start the brokers with --store'
-  if (encrypts) {
+  if (isClosed(listItems(text('tier.stores'))[0])) {
+    yield (
+      'iceberg.enable=true would write plaintext to an encrypted bucket, which is closed to it ' +
+      'for good: set encryption.bucket.enable=false, add a new store with --mirror, and name ' +
+      'it first in tier.stores'
+    )
+  } else if (encrypts) {
     yield (
       'iceberg.enable=true would write plaintext to an encrypted bucket, because engines read ' +
       "the files directly: use the provider's encryption and encryption.bucket.enable=false"

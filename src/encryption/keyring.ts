@@ -88,6 +88,13 @@ export class Keyring {
     return new Keyring({ ...this.ports, cipher }, [...this.#masters.values()], this.isEncryptedOnly)
   }
 
+  /** Returns a keyring with only the key `id`. Throws MissingKeyError, which names `subject`. */
+  only(id: string, subject: string): Keyring {
+    const master = this.#masters.get(id)
+    if (master === undefined) throw new MissingKeyError(subject, id)
+    return new Keyring(this.ports, [master], this.isEncryptedOnly)
+  }
+
   /** Creates a random data key. It unwraps only with the same `context`. */
   async newDataKey(context: string): Promise<DataKey> {
     const key = this.ports.crypto.randomBytes(KEY_BYTES)

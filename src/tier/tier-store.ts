@@ -56,6 +56,8 @@ export class ClaimedStore implements TierStore, Retryable {
   hold: string | null = null
   /** Set by the broker while its requests to the bucket keep failing. */
   outage: string | null = null
+  /** Set by the broker while the intake waits for a missing master key. */
+  intakeFault: string | null = null
   readonly #deps: ClaimedStoreDeps
   readonly #layers: LayeredStore
   #claimed = false

@@ -33,6 +33,7 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     'counts ? found',
     'true ? found',
   ),
+  'gateway-keeps-retired-key': bug('tier/encryption/closure', 'this.#namedKeyId ?? '),
   'copy-never-promoted': bug(
     'tier/mirror/promote-copy',
     'copy.isCopy && isComplete',

@@ -46,9 +46,10 @@ export function noticesOf(
   producers: Notices['producers'],
   weaknesses: readonly string[],
 ): Notices | null {
-  const stores = buckets.flatMap(({ name, fault }) =>
-    fault === null ? [] : { name, reason: fault },
-  )
+  const stores = buckets.flatMap(({ name, fault, intakeFault }) => {
+    const reason = fault ?? intakeFault
+    return reason === null ? [] : { name, reason }
+  })
   const notices = { stores, producers, weaknesses }
   return Object.values(notices).some((list) => list.length > 0) ? notices : null
 }

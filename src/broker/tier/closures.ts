@@ -1,5 +1,6 @@
 // Records in the metadata how far each bucket refuses plaintext. A writer of the bucket cannot
-// change that record. tier/encryption/closure.ts has the states.
+// change that record. tier/encryption/closure.ts has the states. Each broker also records its
+// active key, for `key apply`.
 //
 // An open bucket may hold plaintext requests that a gateway acknowledged before encryption began.
 // Once its intake has been empty under a key, none is left, and the intake refuses plaintext.
@@ -7,9 +8,11 @@ import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import type { ObjectStore, RecordedClosure } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { hasObjects } from '../../tier/bucket/bulk-operations.ts'
-import { CLOSURES_PROPERTY, raiseClosure, readOwner } from '../../tier/bucket/claim.ts'
+import { KEYS_PROPERTY, brokerKeys, raiseClosure, readOwner } from '../../tier/bucket/claim.ts'
 import { INTAKE_PREFIX } from '../../tier/intake/intake-keys.ts'
 import { updateProperty, type TierMember } from './membership.ts'
+
+const CLOSURES_PROPERTY = 'tier.closures'
 
 interface Bucket {
   readonly name: string
@@ -56,5 +59,18 @@ export async function recordClosure(
     // The operator has turned encryption off, so gateways may work without a key again.
     else if (!encrypts && typeof owner.keyId !== 'string') state = 'open'
     return JSON.stringify({ ...all, [idOf(bucket)]: state })
+  })
+  await updateProperty(member, KEYS_PROPERTY, (text) => {
+    const keys = brokerKeys(text)
+    if (member.incarnation in keys) return text
+    // If this image lags and drops a newer entry, its broker adds it again at the next poll.
+    const kept = member
+      .image()
+      .brokers()
+      .map(({ incarnation: id }) => [id, keys[id]] as const)
+    return JSON.stringify({
+      ...Object.fromEntries(kept),
+      [member.incarnation]: encryption.keyIds[0],
+    })
   })
 }

@@ -7,6 +7,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { presentId } from '../../cluster/links/successors.ts'
+import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -153,6 +154,7 @@ export class IntakeDrains {
       let madeProgress = false
       try {
         const { committed, rejected, left } = await drain.round()
+        bucket.intakeFault = null
         this.#polled.add(bucket.name)
         if (committed + rejected + left > 0) this.#waiting.add(bucket.name)
         else this.#waiting.delete(bucket.name)
@@ -170,6 +172,7 @@ export class IntakeDrains {
       } catch (error) {
         if (!(error instanceof OperatingError)) throw error
         this.#polled.delete(bucket.name)
+        if (error instanceof MissingKeyError) bucket.intakeFault = error.message
         if (error.kind !== 'closed') failureLog.report(drain, error, { intake: bucket.name })
       }
       if (madeProgress) progressMs = clock.monotonicMs()

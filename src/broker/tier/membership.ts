@@ -11,6 +11,7 @@ export interface TierMember {
   image(): ClusterImage
   readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
   readonly controller: Pick<ControllerApi, 'setProperty' | 'alterConfigs'>
+  readonly incarnation: string
   readonly isController: boolean
   readonly hasLease: boolean
   catchUp(deadlineMs: number): Promise<void>

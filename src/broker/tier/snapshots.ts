@@ -1,7 +1,8 @@
-// Writes cluster snapshots (topics, settings and group offsets) to every bucket. Topic changes are
+// Writes cluster snapshots (topics, settings and group offsets) to one bucket. Topic changes are
 // written within two seconds, because restores and gateways cannot use segments without the topic's
 // name. Offsets change constantly and wait for the regular interval. Only the controller writes. It
-// collects the groups from all coordinators.
+// collects the groups from all coordinators. Each store has its own writer, because snapshots carry
+// revocations, which a hung mirror must not delay.
 //
 //   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
 //                                                           └──failed──▶ backoff ──▶ writing
@@ -19,6 +20,7 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import { POLICY_HEARTBEAT_MS, type BrokerSecurity } from '../../security/gateway-policy.ts'
 import type { CollectedGroups, Coordinators } from '../../services/groups/broker/coordinators.ts'
 import { decodeRecord } from '../../services/groups/core/records.ts'
+import { KEYS_PROPERTY } from '../../tier/bucket/claim.ts'
 import {
   listSnapshots,
   newestSnapshot,
@@ -56,14 +58,15 @@ export interface SnapshotsDeps {
   readonly crypto: Crypto
   readonly clusterId: string
   readonly member: TierMember
-  readonly stores: readonly ClaimedStore[]
+  readonly bucket: ClaimedStore
+  readonly stores: readonly Pick<ClaimedStore, 'name'>[]
   readonly failureLog: FailureLog
   /** Returns the settings that topics inherit from this broker. */
   inherited(): Readonly<Record<string, string>>
   background(name: string, work: Promise<void>): void
 }
 
-/** Keeps a current snapshot in every claimed bucket. */
+/** Keeps a current snapshot in a bucket while it is claimed. */
 export class Snapshots {
   readonly #deps: SnapshotsDeps
   readonly #everyMs: number
@@ -76,11 +79,8 @@ export class Snapshots {
   #isDirty = false
   #failures = 0
   #closed = false
-  /** Fingerprint and key of the last snapshot written, by store name. */
-  readonly #written = new Map<
-    string,
-    { readonly digest: string; readonly key: string; readonly atMs: number }
-  >()
+  /** Fingerprint and key of the last snapshot written. */
+  #written: { readonly digest: string; readonly key: string; readonly atMs: number } | null = null
 
   /** Writes at least every `everyMs`, if anything has changed. */
   constructor(deps: SnapshotsDeps, everyMs: number) {
@@ -94,12 +94,15 @@ export class Snapshots {
     this.scheduleSoon()
   }
 
-  /** Schedules a snapshot if topics, settings or security changed. A restore ignores leaders. */
+  /** Schedules a snapshot if topics, settings, keys or rights changed. Restores ignore leaders. */
   applied(delta: ImageDelta): void {
     const { before, image, removedTopics, topicConfigs, brokerConfigs, partitions } = delta
+    const keys = image.property(KEYS_PROPERTY)
     const isChanged =
       removedTopics.length + topicConfigs.length + delta.scopedConfigs.length > 0 ||
       brokerConfigs ||
+      keys !== before.property(KEYS_PROPERTY) ||
+      (keys !== undefined && delta.brokers.length > 0) ||
       image.security !== before.security ||
       partitions.some(({ topicId, index }) => before.partition(topicId, index) === undefined)
     if (isChanged) this.scheduleSoon()
@@ -165,7 +168,7 @@ export class Snapshots {
     const { failureLog } = this.#deps
     this.#isDirty = false
     try {
-      await this.#writeAll()
+      await this.#update()
       this.#failures = 0
       failureLog.clear(this)
     } catch (error) {
@@ -176,32 +179,21 @@ export class Snapshots {
     }
   }
 
-  /** Writes the snapshot to every store whose copy is out of date. */
-  async #writeAll(): Promise<void> {
-    const { clock, crypto, stores, member } = this.#deps
-    const ready = stores.filter(({ claimed }) => claimed)
-    const [first] = ready
-    if (first === undefined || this.#sources === null || !member.isController) return
-    const snapshot = await this.#capture(this.#sources, first.store)
+  /** Writes a snapshot if the bucket's is out of date. */
+  async #update(): Promise<void> {
+    const { clock, crypto, bucket, member } = this.#deps
+    if (!bucket.claimed || this.#sources === null || !member.isController) return
+    const snapshot = await this.#capture(this.#sources, bucket.store)
     const digest = fingerprint(crypto, snapshot)
-    const failures: unknown[] = []
-    for (const bucket of ready) {
-      const { name, store } = bucket
-      try {
-        if (await this.#isCurrent(bucket, digest)) continue
-        if (!(await bucket.confirm()) || !this.#deps.member.isController) continue
-        const key = await putSnapshot(store, crypto, { ...snapshot, madeMs: clock.wallMs() })
-        this.#written.set(name, { digest, key, atMs: clock.monotonicMs() })
-      } catch (error) {
-        failures.push(error)
-      }
-    }
-    if (failures.length > 0) throw failures[0]
+    if (await this.#isCurrent(bucket, digest)) return
+    if (!(await bucket.confirm()) || !this.#deps.member.isController) return
+    const key = await putSnapshot(bucket.store, crypto, snapshot)
+    this.#written = { digest, key, atMs: clock.monotonicMs() }
   }
 
   /** Whether the bucket's newest snapshot has this digest. A deposed controller may write late. */
-  async #isCurrent({ name, store }: ClaimedStore, digest: string): Promise<boolean> {
-    const written = this.#written.get(name)
+  async #isCurrent({ store }: ClaimedStore, digest: string): Promise<boolean> {
+    const written = this.#written
     if (written?.digest !== digest) return false
     const ageMs = this.#deps.clock.monotonicMs() - written.atMs
     if (this.#sources?.security && ageMs >= RENEWAL_MS) return false
@@ -211,7 +203,7 @@ export class Snapshots {
   async #capture(
     { coordinators, queueStates, security }: SnapshotSources,
     store: ObjectStore,
-  ): Promise<Omit<ClusterSnapshot, 'madeMs'>> {
+  ): Promise<ClusterSnapshot> {
     const { clusterId, member, crypto } = this.#deps
     const collected = await coordinators.collect()
     const previous = async (): Promise<readonly GroupState[]> =>
@@ -224,6 +216,8 @@ export class Snapshots {
     const stores = this.#deps.stores.map(({ name }) => name)
     const image = withGatewayFacts(member.image(), { stores, inherited: this.#deps.inherited() })
     return {
+      // Gateways take the latest of all stores, so a slow store must not make old rights look new.
+      madeMs: this.#deps.clock.wallMs(),
       clusterId,
       metadata: encodeBucketSnapshot(image, userNotes(image.security)),
       groups,
@@ -245,7 +239,7 @@ const unavailable = (collected: CollectedGroups, previous: readonly GroupState[]
 /** Returns a digest that changes with the snapshot's content. */
 function fingerprint(
   crypto: Pick<Crypto, 'crc32c' | 'sha256'>,
-  { metadata, groups, policy }: Omit<ClusterSnapshot, 'madeMs'>,
+  { metadata, groups, policy }: ClusterSnapshot,
 ): string {
   let crc = 0
   for (const { key, value } of groups) {

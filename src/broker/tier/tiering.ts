@@ -81,7 +81,7 @@ export class Tiering {
   /** Cleanup of deleted topics, by store name. */
   readonly #removed: ReadonlyMap<string, RemovedTopics>
   #scrubber: Scrubber | null = null
-  readonly #snapshots: Snapshots
+  readonly #snapshots: readonly Snapshots[]
   #recorder: Recorder | null = null
   #intake: IntakeDrains | null = null
   #hints: readonly ReadHints[] = []
@@ -106,6 +106,8 @@ export class Tiering {
     this.#claims = new BucketClaims({ disk, crypto, clusterId, member })
     this.#background = background
     for (const bucket of stores) obeyClosure(member, bucket)
+    settings.encryptionOf = (name) =>
+      stores.find((one) => one.name === name)?.store.traits.encryption
     this.tier = new Tier(
       {
         stores,
@@ -145,18 +147,10 @@ export class Tiering {
     }
     const outside = this.tier.stores.slice(values.storeUrl === null ? 1 : 0)
     this.histories = new Map(outside.map((bucket) => [bucket.name, new History(own, bucket)]))
-    this.#snapshots = new Snapshots(
-      {
-        clock,
-        crypto,
-        clusterId,
-        member,
-        background,
-        stores: this.tier.stores,
-        failureLog: this.tier.failureLog,
-        inherited: () => settings.inheritedByTopics(),
-      },
-      values.tierSnapshotMs,
+    const { failureLog } = this.tier
+    const shared = { ...own, stores, failureLog, inherited: () => settings.inheritedByTopics() }
+    this.#snapshots = this.tier.stores.map(
+      (bucket) => new Snapshots({ ...shared, bucket }, values.tierSnapshotMs),
     )
     this.#removed = new Map(
       this.tier.stores.map((bucket) => {
@@ -188,9 +182,11 @@ export class Tiering {
   service(partitions: Partitions, sources: TieringSources): Service {
     const finish = (): Promise<unknown> =>
       Promise.all([this.#recorder?.finish(), ...this.#hints.map((each) => each.flush())])
-    const close = (isClean: boolean): Promise<void> => {
+    const close = async (isClean: boolean): Promise<void> => {
       this.#recorder?.close()
-      return this.#snapshots.close(isClean, finish)
+      await Promise.all(
+        this.#snapshots.map((each, i) => each.close(isClean, i === 0 ? finish : undefined)),
+      )
     }
     return {
       start: () => {
@@ -207,7 +203,7 @@ export class Tiering {
     const { clock, member } = this.#ports
     this.#startSharing(partitions)
     this.#startBarriers(sources)
-    this.#snapshots.start(sources)
+    for (const each of this.#snapshots) each.start(sources)
     this.#recorder = new Recorder({
       ...sources,
       ports: this.#ports,
@@ -345,7 +341,7 @@ export class Tiering {
   }
 
   #onMetadata(delta: ImageDelta): void {
-    this.#snapshots.applied(delta)
+    for (const each of this.#snapshots) each.applied(delta)
     for (const history of this.histories.values()) history.onMetadata(delta)
     this.#intake?.applied(delta)
     for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
@@ -394,7 +390,7 @@ export class Tiering {
     await history?.admit()
     if (store.traits.encryption) await recordClosure(this.#ports, { name, store })
     await noteAhead(this.#ports.member, name, false)
-    this.#snapshots.scheduleSoon()
+    for (const each of this.#snapshots) each.scheduleSoon()
     if (this.#removing.has(name)) return
     this.#removing.add(name)
     this.#removed.get(name)?.start(this.#settings.broker.tierCheckMs)

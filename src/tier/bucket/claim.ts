@@ -43,8 +43,12 @@ export interface LocalLife {
 const FORMAT = 3
 const SWAPS_MAX = 8
 
-/** The property of the metadata in which brokers record the closure of their buckets. */
-export const CLOSURES_PROPERTY = 'tier.closures'
+/** The property of the metadata with the active master key of each broker process. */
+export const KEYS_PROPERTY = 'tier.keys'
+
+/** Parses that property. It goes by incarnation, so a restart or a rollback voids an entry. */
+export const brokerKeys = (text?: string | null): Partial<Record<string, string>> =>
+  JSON.parse(text ?? '{}') as Record<string, string>
 
 /** Returns the later of two states. */
 export const laterClosure = (a: Closure, b: Closure = 'open'): Closure =>

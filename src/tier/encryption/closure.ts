@@ -1,4 +1,4 @@
-// Decides whether a process accepts plaintext from a bucket.
+// Decides whether a process accepts plaintext from a bucket, and which key it writes with.
 //
 //   open ──`key apply` starts──▶ closing ──no plaintext is left──▶ closed
 //   an empty bucket ──claimed with a key──▶ closed
@@ -21,13 +21,15 @@ import { decodeOwner, laterClosure } from '../bucket/claim.ts'
 import { CLUSTER_KEY } from '../keys.ts'
 import { kindOf } from '../kinds.ts'
 
-/** A process that handles plaintext has read `cluster.json` at most this long before. */
+/** The greatest age of a `cluster.json` that permits plaintext or chooses a gateway's key. */
 export const CLOSURE_AGE_MS_MAX = 5_000
 
 /** Options of an encrypting store. */
 export interface EncryptionOptions {
   /** If false, new objects of an open bucket are plaintext. Defaults to true. */
   readonly encrypts?: boolean
+  /** New objects get the key that `cluster.json` names. The brokers may have retired any other. */
+  readonly followsBrokers?: boolean
   /** Without a clock, each use of plaintext reads `cluster.json` again. */
   readonly clock?: Pick<Clock, 'monotonicMs'>
 }
@@ -40,6 +42,7 @@ export class BucketEncryption implements StoreEncryption {
   readonly #keyring: Keyring
   readonly #options: EncryptionOptions
   #seen: Closure = 'open'
+  #namedKeyId: string | null = null
   #readMs = -Infinity
 
   constructor(store: ObjectStore, keyring: Keyring, options: EncryptionOptions) {
@@ -70,6 +73,7 @@ export class BucketEncryption implements StoreEncryption {
     try {
       const owner = found && decodeOwner(this.#store.traits.url, found.bytes)
       this.#seen = laterClosure(this.#seen, owner?.closure)
+      if (owner !== null && startMs >= this.#readMs) this.#namedKeyId = owner.keyId ?? null
     } catch (error) {
       if (!isDamage(error)) throw error
     }
@@ -79,9 +83,19 @@ export class BucketEncryption implements StoreEncryption {
 
   /** Returns a recent state. Calls share no read, because a Worker's requests cannot. */
   async current(call?: StoreCall): Promise<Closure> {
-    const ageMs = (this.#options.clock?.monotonicMs() ?? Infinity) - this.#readMs
-    if (this.closure !== 'closed' && ageMs >= CLOSURE_AGE_MS_MAX) await this.getOwner(call)
+    if (this.closure !== 'closed' && this.#isStale) await this.getOwner(call)
     return this.closure
+  }
+
+  /** Returns the keyring for a new object. Throws MissingKeyError. */
+  async writingKeys(call?: StoreCall): Promise<Keyring> {
+    if (this.#options.followsBrokers !== true) return this.#keyring
+    if (this.#isStale) await this.getOwner(call)
+    return this.#keyring.only(this.#namedKeyId ?? this.#keyring.activeId, this.#store.traits.url)
+  }
+
+  get #isStale(): boolean {
+    return (this.#options.clock?.monotonicMs() ?? Infinity) - this.#readMs >= CLOSURE_AGE_MS_MAX
   }
 
   /**

@@ -51,7 +51,7 @@ export function encryptedStore(
   const bucket = keyring && new BucketEncryption(store, keyring, settings)
   const encrypting: ObjectStore = {
     traits: { ...store.traits, ...(bucket && { encryption: bucket }) },
-    put: encryptingPut(store, keyring, bucket),
+    put: encryptingPut(store, bucket),
     get: async (key, options) => {
       if (isEncryptedSegment(key)) return getSegment(store, keyring, key, options)
       if (bucket !== null && key === CLUSTER_KEY) return bucket.getOwner(options)
@@ -94,11 +94,7 @@ export function encryptedStore(
 const withPlainSize = <Info extends ObjectInfo>(key: string, info: Info): Info =>
   isEncryptedSegment(key) ? { ...info, size: plainSize(info.size) } : info
 
-function encryptingPut(
-  store: ObjectStore,
-  keyring: Keyring | null,
-  bucket: BucketEncryption | null,
-): ObjectStore['put'] {
+function encryptingPut(store: ObjectStore, bucket: BucketEncryption | null): ObjectStore['put'] {
   const shared = store.traits.wantsShared === true
   const memory = new PartMemory(UPLOAD_POOL_BYTES, { shared }, UPLOAD_BUFFER_BYTES)
   let uploads = 0
@@ -112,7 +108,8 @@ function encryptingPut(
       // The conversion may have missed this object.
       throw new OperatingError('retry', `Cannot put ${key}: the bucket has closed to plaintext`)
     }
-    if (keyring === null) throw new MissingKeyError(key, null)
+    if (bucket === null) throw new MissingKeyError(key, null)
+    const keyring = await bucket.writingKeys(options)
     if (body instanceof Uint8Array)
       return store.put(key, await encryptObject(keyring, key, body), options)
     const writer = await ChunkWriter.create(keyring, key, body.size)

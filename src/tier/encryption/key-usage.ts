@@ -1,5 +1,6 @@
 // Counts a bucket's objects by master key. It reads the header of every object that may be
 // encrypted, and needs no key itself.
+import { OperatingError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
@@ -10,22 +11,30 @@ import { coverageOf } from './coverage.ts'
 
 /** Stands for objects that are not encrypted. */
 export const PLAINTEXT = 'plaintext'
-/** Stands for objects whose header is damaged. */
+/** Stands for objects whose header is damaged, or that the store refuses to serve. */
 export const UNREADABLE = 'unreadable'
 
 const BATCH_MAX = 1_000
 /** The number of objects that a scan visits at once. */
 export const SCANS_MAX = 32
 
+/** Whether an error may concern only one object, such as a cold one or one of a missing key. */
+export const isRefusal = (error: unknown): error is OperatingError =>
+  error instanceof OperatingError && error.kind === 'refused'
+
 /** Awaits `onObject` with the master key id and size of each object. `store` must not decrypt. */
 export async function scanKeyUsage(
   store: ObjectStore,
-  onObject: (keyId: string, bytes: number, key: string) => unknown,
+  onObject: (keyId: string, bytes: number, key: string, refusal?: string) => unknown,
 ): Promise<void> {
   const batch: ListedObject[] = []
   const flush = (): Promise<void> =>
     forEachConcurrent(batch.splice(0), SCANS_MAX, async ({ key, size }) => {
-      const keyId = await keyIdOf(store, key)
+      const keyId = await keyIdOf(store, key).catch(async (error: unknown) => {
+        if (!isRefusal(error)) throw error
+        await onObject(UNREADABLE, size, key, error.message)
+        return null
+      })
       if (keyId !== null) await onObject(keyId, size, key)
     })
   for await (const object of listAll(store, '')) {

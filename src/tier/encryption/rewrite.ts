@@ -29,18 +29,22 @@ export async function rewriteObject(
   isPlaintext: boolean,
 ): Promise<boolean> {
   const { store, keyring } = ports
+  if (isPlainSegment(key)) return convert(ports, key)
   const found = await download(store, key)
   if (found === null) return false
-  if (isPlainSegment(key)) return convert(ports, key, found.bytes)
   if (isPlaintext && isChunk(found.bytes)) return false
   const plain = isPlaintext ? found.bytes : await decryptObject(keyring, key, found.bytes)
   if (plain === null) throw new OperatingError('corrupt', 'it is damaged')
   return upload(ports, key, plain, { kind: 'match', token: found.token })
 }
 
-/** Never deletes ciphertext, because another run may have deleted the plaintext for it. */
-async function convert(ports: RewritePorts, key: string, plain: Uint8Array): Promise<boolean> {
+async function convert(ports: RewritePorts, key: string): Promise<boolean> {
   const { store, keyring } = ports
+  const exists = async (name: string): Promise<boolean> => (await store.head(name)) !== null
+  const head = key.replace(/seg\/[^/]+$/, 'head')
+  const hadHead = head !== key && (await exists(head))
+  const plain = (await download(store, key))?.bytes
+  if (plain === undefined) return false
   const target = convertedKey(key)
   const earlier = await download(store, target)
   // Intact ciphertext comes from an interrupted run or a repair, and outranks any plaintext.
@@ -48,8 +52,11 @@ async function convert(ports: RewritePorts, key: string, plain: Uint8Array): Pro
     const condition = earlier && ({ kind: 'match', token: earlier.token } as const)
     if (!(await upload(ports, target, plain, condition ?? { kind: 'absent' }))) return false
   }
-  await store.delete([key])
-  return true
+  // The upload may have outlasted the deletion of its archive, which no broker then sweeps. The
+  // plaintext's absence alone proves nothing: another run may have deleted it for this ciphertext.
+  const isDeleted = hadHead && !(await exists(key)) && !(await exists(head))
+  await store.delete([isDeleted ? target : key])
+  return !isDeleted
 }
 
 /** Reads one version of an object. Returns null if it is gone or changes meanwhile. */

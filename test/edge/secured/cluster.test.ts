@@ -89,7 +89,8 @@ it.each([true, false])(
       failureLog: { clear: vi.fn() },
       inherited: () => ({}),
       clock: { monotonicMs: () => nowMs, wallMs: () => nowMs, after },
-      stores: [{ name: 'main', store, claimed: true, confirm: () => Promise.resolve(true) }],
+      stores: [{ name: 'main' }],
+      bucket: { store, claimed: true, confirm: () => Promise.resolve(true) },
       background: (_: string, started: Promise<void>) => (work = started),
     }
     new Snapshots(deps as unknown as SnapshotsDeps, 3_600_000).start({

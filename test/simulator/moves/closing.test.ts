@@ -1,9 +1,16 @@
 // Closes the buckets of simulated clusters to plaintext.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { OperatingError } from '../../../src/base/errors.ts'
+import { applyKey } from '../../../src/cli/commands/security/keys/apply.ts'
+import { newestImage } from '../../../src/cli/commands/tier/archives.ts'
+import type { ObjectStore } from '../../../src/ports/object-store.ts'
+import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { CLUSTER_KEY } from '../../../src/tier/keys.ts'
+import { withGet } from '../../../src/tier/store/with-get.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { SimCluster } from '../cluster.ts'
+import { alter } from '../directed/support.ts'
 import { restoreMachine } from '../restored.ts'
 import { close, ownerOf, putPlaintext, reopen, restartWith } from './closing.ts'
 import { MoveSite, SETTINGS } from './site.ts'
@@ -100,4 +107,85 @@ test('An old bucket that has lost its cluster.json is not taken for a new one', 
     await restartWith(site, [1], () => site.cluster.bucket.connect().delete([CLUSTER_KEY]))
     expect(ownerOf(site.cluster.bucket).closure).toBeUndefined()
     await site.checkReads()
+  }))
+
+const apply = (
+  { cluster, crypto }: MoveSite,
+  keys: number[],
+  store: ObjectStore = cluster.bucket.connect(),
+) =>
+  applyKey(
+    { clock: cluster.clock, crypto, keyring: keyringOf(...keys), store },
+    { trustPlaintext: true },
+  )
+
+async function restartLast(site: MoveSite, wrap: (store: ObjectStore) => ObjectStore) {
+  const machine = must(site.machines.at(-1), 'A broker')
+  await machine.stop()
+  machine.wrapStore = wrap
+  await machine.start()
+  await site.cluster.sleep(15_000)
+}
+
+test('No bucket is rewritten under a key that only the last started broker has', () =>
+  withSite(3, 1, async (site) => {
+    await restartLast(site, (store) => encryptedStore(store, keyringOf(2, 1)))
+    await expect(apply(site, [2, 1])).rejects.toThrow('as active on broker 1, 2')
+    await site.checkReads()
+  }))
+
+test('No bucket is closed after a rollback to a release that records no key', () =>
+  withSite(1, null, async (site) => {
+    await restartWith(site, [1])
+    const { member } = must(site.machines[0], 'A broker').broker
+    const earlier = member.image().property('tier.keys') ?? null
+    await restartWith(site, [1])
+    const { controller } = must(site.machines[0], 'A broker').broker.member
+    await controller.setProperty(
+      'tier.keys',
+      await controller.setProperty('tier.keys', '', ''),
+      earlier,
+    )
+    await site.cluster.sleep(1_500)
+    await expect(apply(site, [1])).rejects.toThrow('upgrade all gateways and brokers')
+    expect(ownerOf(site.cluster.bucket).closure).toBeUndefined()
+  }))
+
+test.each(['.seg', '/head'])('A cold %s stops no other object, but the closing', (suffix) =>
+  withSite(1, null, async (site) => {
+    await restartWith(site, [1])
+    const { bucket } = site.cluster
+    const [raw, cold] = [bucket.connect(), bucket.keys().find((key) => key.endsWith(suffix))]
+    const store = withGet(raw, (key, options) =>
+      key === cold ? Promise.reject(new OperatingError('refused', 'cold')) : raw.get(key, options),
+    )
+    expect(await apply(site, [1], store)).toMatchObject({
+      isClosed: false,
+      reasons: [`${cold}: cold`],
+    })
+  }),
+)
+
+test('Iceberg is refused on a closed bucket, and works in a new store as advised', () =>
+  withSite(1, 1, async (site) => {
+    const lake = site.newBucket()
+    Object.assign(site, { encrypts: false, stores: { ...site.stores, lake } })
+    await restartWith(site, [1])
+    const configs = { 'iceberg.enable': 'true' }
+    await expect(alter(site.cluster, 'orders', configs)).rejects.toThrow()
+    await alter(site.cluster, 'orders', { ...configs, 'tier.stores': 'lake' })
+    await site.cluster.until(() => lake.keys().join().includes('/iceberg/'))
+  }))
+
+test('A hung store delays no snapshot of another', () =>
+  withSite(1, null, async (site) => {
+    const { cluster, crypto } = site
+    const cold = must(site.stores['cold'], 'A mirror')
+    cold.faults.window('silence', cluster.nowMs)
+    for (const name of ['first', 'second']) {
+      await cluster.client.createTopic(name)
+      await cluster.sleep(2_000)
+      const image = await newestImage({ store: site.open(cluster.bucket), crypto })
+      expect(image?.topicNames()).toContain(name)
+    }
   }))

@@ -5,6 +5,7 @@ import { applyKey } from '../../../src/cli/commands/security/keys/apply.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../../src/record/named-producers.ts'
 import { decodeOwner, encodeOwner, type BucketOwner } from '../../../src/tier/bucket/claim.ts'
+import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { scanKeyUsage } from '../../../src/tier/encryption/key-usage.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { INTAKE_PREFIX } from '../../../src/tier/intake/intake-keys.ts'
@@ -17,6 +18,8 @@ import { Violation } from '../run.ts'
 import type { MoveSite } from './site.ts'
 
 const KILLED = new Error('The command was killed')
+/** An encrypted object that the brokers leave alone. */
+const WRITTEN_KEY = 'rejected/of-a-gateway'
 
 /** Decodes a bucket's `cluster.json`. */
 export const ownerOf = (bucket: SimBucket): BucketOwner =>
@@ -64,6 +67,8 @@ function dying(bucket: SimBucket, changes: number): ObjectStore {
 export async function close(site: MoveSite, key: number): Promise<void> {
   const { cluster, crypto } = site
   const buckets = Object.values(site.stores)
+  // This gateway has the new key, but misses the restart that activates it.
+  const staged = site.keyring ? keyringOf(key - 1, key) : keyringOf(key)
   await restartWith(site, site.keyring ? [key, key - 1] : [key])
   const ports = { clock: cluster.clock, crypto, keyring: must(site.keyring, 'It has keys') }
   const apply = (store: ObjectStore) => applyKey({ ...ports, store }, { trustPlaintext: true })
@@ -80,9 +85,12 @@ export async function close(site: MoveSite, key: number): Promise<void> {
     })
     await site.checkReads()
     await Promise.all([apply(bucket.connect()), apply(bucket.connect()), work()])
+    const gateway = encryptedStore(bucket.connect(), staged, { followsBrokers: true })
+    await gateway.put(WRITTEN_KEY, Uint8Array.of(1))
     await scanKeyUsage(bucket.connect(), (keyId, _, name) => {
       if (keyId !== ports.keyring.activeId) throw new Violation(`INV-97: ${name} has ${keyId}`)
     })
+    await gateway.delete([WRITTEN_KEY])
   }
   await cluster.sleep(11_000)
   await reopen(site, key)

@@ -9,16 +9,20 @@ import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { startGateway } from '../../../edge/entry/server.ts'
 import { bundle } from '../../../infra/release/bundle.ts'
 import { must } from '../../../src/base/assert.ts'
+import { OperatingError } from '../../../src/base/errors.ts'
 import { MiB } from '../../../src/base/units.ts'
 import { openKeyring } from '../../../src/cli/master-keys.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { firstObjects, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { decodeOwner, encodeOwner } from '../../../src/tier/bucket/claim.ts'
+import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { CLUSTER_KEY } from '../../../src/tier/keys.ts'
+import { withGet } from '../../../src/tier/store/with-get.ts'
 import { runCli } from '../../cli/harness.ts'
 import { WORKER, openMiniflare } from '../../edge/worker.ts'
 import { startFakeS3Server } from '../../stores/fake-s3.ts'
+import { keyringOf } from './keys.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const TOPIC = '/v1/topics/planted'
@@ -63,12 +67,13 @@ const start = (keys: Record<string, string>): Promise<RunningBroker> =>
   })
 
 /** Runs the broker until the test ends, and waits for its first snapshot. */
-async function startEncrypting(): Promise<void> {
+async function startEncrypting(): Promise<RunningBroker> {
   const snapshots = (): Promise<unknown> => firstObjects(raw, 'meta/', 100)
   const before = await snapshots()
   const broker = await start({ 'encryption.key.file': keyFile })
   onTestFinished(() => broker.close())
   await vi.waitFor(async () => expect(await snapshots()).not.toEqual(before), WAIT)
+  return broker
 }
 
 async function gateway(): Promise<string> {
@@ -161,6 +166,45 @@ test('The command retires a key, and a damaged object stops no other', async () 
   fs.writeFileSync(keyFile, `${fs.readFileSync(keyFile, 'utf8').split('\n')[1] ?? ''}\n`)
   expect((await onBucket('key', 'status')).code).toBe(0)
   expect((await onBucket('tier', 'verify')).out).toMatch(/2\d records.* 0 findings/)
+})
+
+test('A gateway that has missed an activation writes with the key of the brokers', async () => {
+  await cli('key', 'rotate', keyFile, '--stage')
+  const [, next = ''] = (await openKeyring(keyFile))?.ids ?? []
+  const url = `${await gateway()}${TOPIC}/records`
+  expect((await send(url, { value: 'before' })).status).toBe(202)
+  await cli('key', 'activate', keyFile, next)
+  const broker = await startEncrypting()
+  expect((await onBucket('key', 'apply')).code).toBe(0)
+  await broker.close()
+  expect((await send(url, { value: 'after' })).status).toBe(202)
+  expect((await onBucket('key', 'status')).out).toContain('unused')
+})
+
+test('No key counts as unused while the store refuses an object', async () => {
+  const cold = withGet(raw, (key, options) =>
+    key.endsWith('.enc')
+      ? Promise.reject(new OperatingError('refused', 'cold'))
+      : raw.get(key, options),
+  )
+  const openStore = () => Promise.resolve({ ...cold, close: () => Promise.resolve() })
+  const tier = async () => ({ ...(await must(services.tier, 'It has a tier')()), openStore })
+  const words = ['key', 'status', '--store', s3.url, '--key-file', keyFile]
+  const { code, out, err } = await runCli(words, { services: { ...services, tier } })
+  expect(out + err).toMatch(/active.*unknown.*unreadable.*cold/s)
+  expect(code).not.toBe(0)
+})
+
+test('The doctor reports an intake that waits for a missing key', async () => {
+  const { key } = must((await firstObjects(raw, 'intake/', 1))[0], 'A request waits')
+  const intact = await bytesOf(key)
+  await encryptedStore(raw, keyringOf(9)).put(key, intact)
+  const { kafka } = await startEncrypting()
+  const doctor = async (): Promise<string> =>
+    (await cli('doctor', 'cluster', '--bootstrap', `127.0.0.1:${kafka.port}`)).out
+  await vi.waitFor(async () => expect(await doctor()).toContain(keyringOf(9).activeId), WAIT)
+  await raw.put(key, intact)
+  await vi.waitFor(async () => expect(await doctor()).not.toContain('master key'), WAIT)
 })
 
 test('A Worker reads a converted segment, and its plan opens it', async () => {

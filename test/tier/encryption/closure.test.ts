@@ -135,3 +135,15 @@ test('A rewrite does not take plaintext that has replaced ciphertext since the s
   const { raw } = await holding(HEAD)
   await expect(rewriteObject({ store: raw, keyring }, HEAD, false)).rejects.toThrow('damaged')
 })
+
+test.each([
+  ['with its archive leaves nothing', true, [HEAD, SEGMENT], ''],
+  ['by another run stays', true, [SEGMENT], 'old'],
+  ['by another run stays, even without a manifest', false, [SEGMENT], 'old'],
+])('A segment that is deleted during its conversion %s', async (_, hasHead, deleted, left) => {
+  const { raw, store } = await holding(SEGMENT)
+  if (hasHead) await raw.put(HEAD, bytes('head'))
+  const slow = withPut(raw, (...call) => raw.delete(deleted).then(() => raw.put(...call)))
+  await rewriteObject({ store: slow, keyring }, SEGMENT, true)
+  expect(await text(store, SEGMENT)).toBe(left)
+})

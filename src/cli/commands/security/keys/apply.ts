@@ -4,19 +4,24 @@
 // Encrypting an object vouches for it. The bucket cannot prove that its plaintext is old, so only
 // the operator's flag permits that.
 import { Command } from 'commander'
-import { OperatingError, UsageError, asError, isDamage } from '../../../../base/errors.ts'
+import { OperatingError, UsageError, isDamage } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
 import { ENCRYPTED_ONLY } from '../../../../encryption/key-list.ts'
-import { MissingKeyError } from '../../../../encryption/keyring.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import { Semaphore } from '../../../../flow/semaphore.ts'
-import { CLOSURES_PROPERTY, raiseClosure } from '../../../../tier/bucket/claim.ts'
+import { KEYS_PROPERTY, brokerKeys, raiseClosure } from '../../../../tier/bucket/claim.ts'
 import { CLOSURE_AGE_MS_MAX } from '../../../../tier/encryption/closure.ts'
 import { coverageOf } from '../../../../tier/encryption/coverage.ts'
 import { encryptedStore } from '../../../../tier/encryption/encrypted-store.ts'
-import { PLAINTEXT, SCANS_MAX, scanKeyUsage } from '../../../../tier/encryption/key-usage.ts'
+import {
+  PLAINTEXT,
+  SCANS_MAX,
+  isRefusal,
+  scanKeyUsage,
+} from '../../../../tier/encryption/key-usage.ts'
 import { rewriteObject, type RewritePorts } from '../../../../tier/encryption/rewrite.ts'
+import { isEncryptedSegment } from '../../../../tier/keys.ts'
 import { kindOf } from '../../../../tier/kinds.ts'
 import type { Io } from '../../../io.ts'
 import { openKeyring } from '../../../master-keys.ts'
@@ -62,8 +67,8 @@ export async function applyKey(ports: Ports, options: ApplyOptions): Promise<App
   const store = encryptedStore(ports.store, keyring, { clock })
   await checkBrokers({ store, crypto }, keyring.activeId)
   const wasClosed = (await raiseClosure(store, 'closing')) === 'closed'
-  // After this, no put of plaintext succeeds, so a listing shows all that there will be.
-  if (!wasClosed) await sleep(clock, NOTICE_MS)
+  // After this, no put of plaintext succeeds and gateways use the key, so a listing misses nothing.
+  await sleep(clock, NOTICE_MS)
   let last = await pass(ports, options)
   for (let count = 1; count < PASSES_MAX && !last.isSettled; count++) {
     if (count > 1) await sleep(clock, NOTICE_MS)
@@ -83,13 +88,20 @@ async function checkBrokers(ports: ArchivePorts, activeId: string): Promise<void
     const used = keyId === null ? 'do not encrypt it' : `use master key ${keyId}`
     throw refusal(`its brokers ${used}; restart all brokers and gateways with key ${activeId}`)
   }
-  if (closure !== undefined) return
   const image = await newestImage(ports)
-  if (image !== null && hasLevel(image, HISTORY_LEVEL)) return
-  if (image?.isAlone === true && image.property(CLOSURES_PROPERTY) !== undefined) return
+  if (image === null || !(closure || image.isAlone || hasLevel(image, HISTORY_LEVEL))) {
+    throw refusal(
+      `it has no snapshot of brokers at level ${HISTORY_LEVEL} of stratalog.version; upgrade all ` +
+        'gateways and brokers, and wait for tier.snapshot.interval.ms',
+    )
+  }
+  const keys = brokerKeys(image.property(KEYS_PROPERTY))
+  const others = image.brokers().filter(({ incarnation }) => keys[incarnation] !== activeId)
+  if (others.length === 0) return
   throw refusal(
-    `it has no snapshot of brokers at level ${HISTORY_LEVEL} of stratalog.version; upgrade all ` +
-      'gateways and brokers, and wait for tier.snapshot.interval.ms',
+    `its snapshot does not show key ${activeId} as active on broker ` +
+      `${others.map(({ id }) => id).join(', ')}; upgrade all gateways and brokers, start them ` +
+      'with that key, and wait for intake.check.interval.ms',
   )
 }
 
@@ -113,13 +125,16 @@ async function pass(ports: Ports, options: ApplyOptions): Promise<Pass> {
     result.isSettled = false
     return 'a broker or gateway still writes without the active key; restart it with that key'
   }
-  await scanKeyUsage(ports.store, async (keyId, size, key) => {
+  await scanKeyUsage(ports.store, async (keyId, size, key, refusal) => {
+    result.sawPlaintext ||= refusal !== undefined && !isEncryptedSegment(key)
     if (coverageOf(key) === 'plain') result.tableObjects++
     else if (keyId !== ports.keyring.activeId) {
-      const why = await visit(key, size, keyId === PLAINTEXT).catch((error: unknown) => {
-        if (error instanceof MissingKeyError || isDamage(error)) return asError(error).message
-        throw error
-      })
+      const why =
+        refusal ??
+        (await visit(key, size, keyId === PLAINTEXT).catch((error: unknown) => {
+          if (isRefusal(error) || isDamage(error)) return error.message
+          throw error
+        }))
       if (result.left++ < REASONS_MAX) reasons.push(`${key}: ${why}`)
     }
   })

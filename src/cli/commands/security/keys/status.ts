@@ -1,5 +1,5 @@
 // `key status` shows which master keys the given buckets and data directories still need. It fails
-// if one of them is not configured.
+// if one of them is not configured, or if the store refuses an object, which may need any key.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command } from 'commander'
@@ -51,26 +51,29 @@ export const statusCommand = (io: Io, tier: NonNullable<Services['tier']>): Comm
         return usage
       }
       keyring?.ids.forEach(usageOf)
+      let refusal: string | undefined
       for (const url of flags.store) {
         const store = await (await tier()).openStore(url)
-        await countObjects(io, store, usageOf).finally(() => store.close())
+        refusal = (await countObjects(io, store, usageOf).finally(() => store.close())) ?? refusal
       }
       for (const directory of flags.dataDir) usageOf(await keyOfDirectory(directory)).directories++
       const rows = [...usages].map(([key, usage]) => ({
         key,
-        state: stateOf(keyring, key, usage),
+        state: stateOf(keyring, key, usage, refusal === undefined),
         ...usage,
       }))
       await printRows(io, rows, { json: flags.json === true, empty: 'no keys and no data' })
       const missing = rows.find(({ state }) => state === 'missing')
       if (missing !== undefined) throw new MissingKeyError('all of the data', missing.key)
+      if (refusal !== undefined) throw new OperatingError('refused', refusal)
     })
 
+/** Returns the store's first refusal of an object. */
 async function countObjects(
   io: Io,
   store: ObjectStore,
   usageOf: (id: string) => Usage,
-): Promise<void> {
+): Promise<string | undefined> {
   // A mistyped prefix would make every key look unused.
   const owner = await store.get(CLUSTER_KEY)
   if (owner === null) {
@@ -85,12 +88,15 @@ async function countObjects(
   const progress = startProgress(io, 'examined', 'objects')
   let count = 0
   let total = 0
-  await scanKeyUsage(store, (id, bytes) => {
+  let first: string | undefined
+  await scanKeyUsage(store, (id, bytes, _, refusal) => {
+    first ??= refusal
     usageOf(id).objects++
     usageOf(id).bytes += bytes
     progress.show(++count, (total += bytes))
   })
   progress.clear()
+  return first
 }
 
 async function keyOfDirectory(path: string): Promise<string> {
@@ -104,9 +110,11 @@ function stateOf(
   keyring: Keyring | null,
   id: string,
   { objects, directories }: Usage,
+  sawAll: boolean,
 ): string | null {
   if (id === PLAINTEXT || id === UNREADABLE) return null
   if (keyring?.ids.includes(id) !== true) return 'missing'
   if (id === keyring.activeId) return 'active'
-  return objects + directories > 0 ? 'needed' : 'unused'
+  if (objects + directories > 0) return 'needed'
+  return sawAll ? 'unused' : 'unknown'
 }
