@@ -189,3 +189,20 @@ test('A hung store delays no snapshot of another', () =>
       expect(image?.topicNames()).toContain(name)
     }
   }))
+
+test('Each copy to a backup that needs a deleted key fails, until that is rewritten', () =>
+  withSite(1, 1, async (site) => {
+    const backup = site.newBucket()
+    const copy = () => site.copy(site.cluster.bucket, backup)
+    await copy()
+    await restartWith(site, [2, 1])
+    await site.write()
+    await site.checkRestorable()
+    await apply(site, [2, 1])
+    await copy()
+    site.keyring = keyringOf(2)
+    for (let run = 0; run < 2; run++)
+      await expect(copy()).rejects.toThrow(/The copy in .* needs master key/)
+    await apply(site, [2, 1], backup.connect())
+    await copy()
+  }))

@@ -7,10 +7,11 @@ import { floorIn } from '../../../cluster/decide/storage-mode.ts'
 import { restoresOf } from '../../../cluster/gateway-routing.ts'
 import { icebergMark } from '../../../cluster/iceberg-rules.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
+import { MissingKeyError } from '../../../encryption/keyring.ts'
 import { backUpTables } from '../../../services/iceberg/core/backup.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding } from '../../../tier/audit/audit-partition.ts'
-import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
+import { hasObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import { claimBucket, raiseClosure, readOwner } from '../../../tier/bucket/claim.ts'
 import { readMark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
@@ -101,7 +102,7 @@ const COPIES: ByKind<Step | null> = {
   moment: ofAllTopics(unlessMoved(({ from, to }) => copyMoments(from, to))),
   // The copy is ahead of the same disks as its source.
   history: ofAllTopics(unlessMoved(copyMark)),
-  copied: ofAllTopics(({ to }) => to.put(COPIED_ALL_KEY, new Uint8Array(0))),
+  copied: ofAllTopics(markCopied),
   // A broker writes these for the store that it uses.
   hint: null,
   presence: null,
@@ -140,6 +141,31 @@ async function copyOwner({ from, to, crypto }: Copy): Promise<void> {
   }
   await claimBucket(to, crypto, owner, { closes })
   if (owner.closure !== undefined) await raiseClosure(to, 'closing')
+}
+
+/**
+ * The marker names the master keys of the run. Once one of them has left the list, a run reads the
+ * header of each segment and pack that it would otherwise skip. Throws if one needs that key.
+ */
+async function markCopied({ to }: Copy): Promise<void> {
+  const { keyIds = [] } = to.traits.encryption ?? {}
+  const marker = keyIds.length > 0 ? await to.get(COPIED_ALL_KEY) : null
+  const earlier = marker ? new TextDecoder().decode(marker.bytes).split(',') : []
+  if (earlier.some((id) => !keyIds.includes(id))) {
+    for await (const { key } of listUnordered(to, '')) {
+      await to.dataKey?.(key).catch((error: unknown) => {
+        // Damaged, cold and vanished objects say nothing about keys.
+        if (!(error instanceof OperatingError) || error.kind === 'retry') throw error
+        if (error instanceof MissingKeyError)
+          throw new OperatingError(
+            'refused',
+            `The copy in ${to.traits.url}: ${error.message}`,
+            error,
+          )
+      })
+    }
+  }
+  await to.put(COPIED_ALL_KEY, new TextEncoder().encode(keyIds.join()))
 }
 
 function ofAllTopics(step: Step): Step {
