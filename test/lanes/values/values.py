@@ -175,7 +175,11 @@ def undergo(name, count, fate):
     if 'rebuild' in fate or is_late():
         stop = run('topic', 'rebuild-iceberg', name, code=None)
         if stop:
-            expect('would round' in stop, 'a rebuild', 'to end', stop)
+            # A join also changes the values of a split field that it makes exact again.
+            columns = StaticTable.from_metadata(committed(name, count)).schema().column_names
+            rounded = {column.split('__')[0] for column in columns if re.fullmatch(r'\w+__\w+__exact', column)}
+            is_exact = any(f'would change values of the column {field};' in stop for field in rounded)
+            expect('would round' in stop or is_exact, 'a rebuild', 'to end', stop)
             run('topic', 'rebuild-iceberg', name, '--accept-loss')
     if 'compact' in fate:
         run('topic', 'alter', name, '--config', 'min.compaction.lag.ms=0', '--config', 'max.compaction.lag.ms=1000')
