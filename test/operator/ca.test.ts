@@ -70,9 +70,10 @@ beforeAll(async () => {
     MOUNTED.every((key) => stage.read(`live/${name}/${key}`) === secret('log-broker', key))
   vi.mocked(decide).mockImplementation(() => (BROKERS.every(isCurrent) ? null : 'a roll'))
   for (const folder of ['authority', 'admin', 'broker-1']) {
-    const files = readdirSync(stage.path(`secure/${folder}`)).map(
-      (key) => [key, stage.read(`secure/${folder}/${key}`)] as const,
-    )
+    // kubectl skips subfolders too.
+    const files = readdirSync(stage.path(`secure/${folder}`), { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ name }) => [name, stage.read(`secure/${folder}/${name}`)] as const)
     const metadata = { name: `log-${folder.replace('-1', '')}` }
     await kube.save({ ...SECRET, metadata, data: secretData(Object.fromEntries(files)) })
   }
