@@ -8,4 +8,6 @@ FROM ${HELM} AS helm
 FROM ${BASE}
 COPY --from=helm /usr/bin/helm /usr/local/bin/helm
 COPY . /opt/stratalog/operator
+# Only the user 10001 may enter the base image's folder.
+WORKDIR /tmp
 ENTRYPOINT ["node", "/opt/stratalog/operator/main.mjs"]

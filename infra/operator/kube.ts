@@ -3,6 +3,9 @@
 
 const PAGE_ITEMS_MAX = 250
 
+/** The operator's name in `managedFields`. */
+export const MANAGER = 'stratalog-operator'
+
 /** The values of the operator's chart, and its own place. */
 export interface Settings {
   readonly name: string
@@ -16,7 +19,7 @@ export interface Settings {
   readonly chart: string
 }
 
-/** The API server. A PATCH is a JSON merge patch. */
+/** The API server. A PATCH is a JSON merge patch, and an APPLY a forced server-side apply. */
 export interface Api {
   /** Throws ApiError if the server refuses. */
   request(method: string, path: string, body?: object): Promise<unknown>
@@ -48,6 +51,16 @@ export interface Type {
   readonly kind: string
 }
 
+interface Fields {
+  readonly [key: string]: Fields | undefined
+}
+
+/** The fields of an object that one writer has set. */
+export interface Ownership {
+  readonly manager: string
+  readonly fieldsV1: Fields
+}
+
 /** Any object. */
 export interface KubeObject extends Type {
   readonly metadata: {
@@ -61,6 +74,7 @@ export interface KubeObject extends Type {
     readonly labels?: Readonly<Record<string, string>>
     readonly annotations?: Readonly<Record<string, string>>
     readonly finalizers?: readonly string[]
+    readonly managedFields?: readonly Ownership[] | undefined
     readonly ownerReferences?: readonly { kind: string; name: string; uid: string | undefined }[]
   }
   readonly spec?: object
@@ -84,6 +98,19 @@ export function orAbsent(error: unknown): null {
   if (error instanceof ApiError && error.status === 404) return null
   throw error
 }
+
+/** A deleted namespace takes the operator's Role with it, which must not stop other work. */
+export function orNone(error: unknown): never[] {
+  if (error instanceof ApiError && error.status === 403) return []
+  throw error
+}
+
+/** Returns JSON that means the same to the YAML parsers of Helm and of server-side apply. */
+export const jsonOf = (value: object, replacer?: (key: string, one: unknown) => unknown): string =>
+  JSON.stringify(value, replacer).replaceAll(
+    /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
 
 /** Returns one value of a Secret. */
 export const secretText = (secret: KubeObject | null, key: string): string =>
@@ -119,7 +146,12 @@ export class Kube {
     return (await this.api.request('GET', this.path(type, name)).catch(orAbsent)) as T | null
   }
 
-  async list<T extends KubeObject>(type: Type, labelSelector = ''): Promise<T[]> {
+  /** `managedFields` would double the memory of a long list, so they come only on request. */
+  async list<T extends KubeObject>(
+    type: Type,
+    labelSelector = '',
+    { withManagers = false } = {},
+  ): Promise<T[]> {
     const all: T[] = []
     const query = new URLSearchParams({ labelSelector, limit: String(PAGE_ITEMS_MAX) })
     do {
@@ -127,8 +159,10 @@ export class Kube {
         items: T[]
         metadata: { continue?: string }
       }
-      for (const item of page.items)
-        all.push({ ...item, ...type, metadata: { ...item.metadata, managedFields: undefined } })
+      for (const item of page.items) {
+        const managedFields = withManagers ? item.metadata.managedFields : undefined
+        all.push({ ...item, ...type, metadata: { ...item.metadata, managedFields } })
+      }
       query.set('continue', page.metadata.continue ?? '')
     } while (query.get('continue'))
     return all
@@ -141,6 +175,11 @@ export class Kube {
     return (await this.api.request(resourceVersion ? 'PUT' : 'POST', path, object)) as T
   }
 
+  /** Sets these fields, and removes the others of the last apply. */
+  async apply<T extends KubeObject>(object: T): Promise<T> {
+    return (await this.api.request('APPLY', this.path(object, object.metadata.name), object)) as T
+  }
+
   /** Fails if the object has changed since it was read. */
   async patch(object: KubeObject, fields: object, metadata: object = {}): Promise<void> {
     const { name, resourceVersion } = object.metadata
@@ -149,8 +188,11 @@ export class Kube {
   }
 
   /** Never deletes a newer object with the same name. */
-  async delete(object: KubeObject): Promise<void> {
+  async delete(object: KubeObject, options: object = {}): Promise<void> {
     const { name, uid } = object.metadata
-    await this.api.request('DELETE', this.path(object, name), { preconditions: { uid } })
+    await this.api.request('DELETE', this.path(object, name), {
+      ...options,
+      preconditions: { uid },
+    })
   }
 }

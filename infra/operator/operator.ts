@@ -6,10 +6,19 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { clusterPass } from './cluster/reconcile.ts'
 import { STRATALOG, type Stratalog } from './cluster/spec.ts'
 import { Election } from './election.ts'
-import { ApiError, Kube, type Api, type KubeObject, type Settings, type Type } from './kube.ts'
+import {
+  ApiError,
+  Kube,
+  orNone,
+  type Api,
+  type KubeObject,
+  type Settings,
+  type Type,
+} from './kube.ts'
 import { Loops, type Pass } from './loops.ts'
 import { resourcesPass, typesOf } from './resources/reconcile.ts'
 import { failure, log } from './status.ts'
+import { withTenure } from './tenure.ts'
 
 const ELECTION_MS = 1000
 const RESYNC_MS = 60_000
@@ -53,12 +62,6 @@ async function grantZones(api: Api, settings: Settings, clusters: Stratalog[]): 
     await kube.patch(binding, { subjects })
 }
 
-/** A deleted namespace takes the operator's Role with it, which must not stop the others. */
-function orNone(error: unknown): never[] {
-  if (error instanceof ApiError && error.status === 403) return []
-  throw error
-}
-
 /** Ignores the status, or each report would cause another pass. */
 const versionOf = ({ metadata: { uid, generation, annotations } }: KubeObject): string =>
   JSON.stringify([uid, generation, annotations])
@@ -75,9 +78,9 @@ function lead(unguarded: Api, settings: Settings, demandLead: () => void): void 
   const scopes = settings.namespaces.length > 0 ? settings.namespaces : ['']
   const wake = ({ kind, metadata: { namespace = '', name } }: KubeObject): void => {
     const context = { kube: new Kube(api, namespace), settings, demandLead }
-    loops.wake(`resources in ${namespace}`, () => resourcesPass(context))
+    loops.wake(`resources in ${namespace}`, () => withTenure(context, resourcesPass(context)))
     if (kind === STRATALOG.kind)
-      loops.wake(`${namespace}/${name}`, () => clusterPass(context, name))
+      loops.wake(`${namespace}/${name}`, () => withTenure(context, clusterPass(context, name)))
   }
   let known = new Set<string>()
   const discover: Pass = async () => {

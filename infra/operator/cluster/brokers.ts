@@ -73,7 +73,9 @@ export async function observeHealth(client: Client, allowsDowntime: boolean): Pr
   const levelMax = upgradesOf(image).get(STRATALOG_FEATURE) ?? level
   // An administrator's own choice stands.
   const holdsLevel = settings.find(({ name }) => name === AUTOMATIC)?.source !== 'default'
-  return { brokers, moves, widest, level, levelMax, holdsLevel }
+  const worst = verdict.problems.find(({ severity }) => severity === 'fail')
+  const problem = worst && `${worst.text}. ${worst.advice}`
+  return { brokers, problem, moves, widest, level, levelMax, holdsLevel }
 }
 
 async function finalize(client: Client, levels: ReadonlyMap<string, number>): Promise<void> {

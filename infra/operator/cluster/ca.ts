@@ -10,17 +10,11 @@ import { isOwnedBy, orAbsent, secretData, secretText, type KubeObject } from '..
 import { typesOf } from '../resources/reconcile.ts'
 import type { Verdict } from '../status.ts'
 import { needSecret, replacementOf, SECRET } from './keys.ts'
-import type { Live } from './objects.ts'
+import { areGatewaysRolling, type Live } from './objects.ts'
 import { secretsOf, type Context, type Stratalog } from './spec.ts'
 
 /** The annotation that names the wanted step. */
 export const REPLACE_CA = `${GROUP}/replace-ca`
-
-function areGatewaysRolling(live: Live, { metadata }: Stratalog): boolean {
-  const gateways = live.get(`Deployment/${metadata.name}-gateway`)
-  const { observedGeneration, replicas = 0, updatedReplicas = 0 } = gateways?.status ?? {}
-  return observedGeneration !== gateways?.metadata.generation || updatedReplicas < replicas
-}
 
 /** Returns a user whose Secret the next step would lock out. */
 async function laggingUser(

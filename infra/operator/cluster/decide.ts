@@ -21,8 +21,9 @@ export interface Member {
   readonly state: State | null
   /** The reason why the pod does not run, if Kubernetes gives one. */
   readonly trouble?: string | undefined
+  /** Whether the pod has an old template, or its file system grows only at a restart. */
   readonly isOutdated: boolean
-  readonly volume: 'none' | 'fine' | 'small' | 'growing' | 'lost' | 'deleting'
+  readonly volume: 'none' | 'fine' | 'small' | 'growing' | 'awaited' | 'lost' | 'deleting'
 }
 
 /** One broker as the cluster sees it. */
@@ -40,6 +41,8 @@ export interface Registration {
 /** The view of a cluster that has a controller. */
 export interface Health {
   readonly brokers: ReadonlyMap<number, Registration>
+  /** The most urgent reason why `cluster status` does not call it healthy. */
+  readonly problem?: string | undefined
   readonly moves: number
   /** The topic with the most replicas. */
   readonly widest: { readonly name: string; readonly replicas: number }
@@ -149,6 +152,8 @@ const applyObjects: Concern = (situation) => {
 
 function replaceVolume(situation: Situation, member: Member): Decision {
   const { id, volume, state } = member
+  if (volume === 'awaited')
+    return `restore the volume of broker ${id}, or annotate its claim stratalog.io/replace=true`
   if (volume !== 'lost' && volume !== 'deleting') return null
   if (volume === 'deleting' && (state === null || state === 'stopping'))
     return `the volume of broker ${id} is being deleted`

@@ -40,6 +40,10 @@ export async function needSecret(kube: Kube, name: string): Promise<KubeObject> 
   return secret
 }
 
+/** Returns the uid of the resource for which the operator has created a Secret. */
+export const creatorOf = (secret: KubeObject | null): string | undefined =>
+  secret?.metadata.annotations?.[CREATOR]
+
 /** Returns one of a cluster's CAs, or null if the operator lacks its key. */
 export async function authorityOf(
   kube: Kube,
@@ -78,8 +82,12 @@ function hostsOf(context: Context, cluster: Stratalog): string[] {
   const { name } = cluster.metadata
   const { host, tlsSecret } = cluster.spec.external ?? {}
   const length = host && !tlsSecret ? Math.max(HOSTS_MIN, countOf(cluster)) : 0
+  const { namespace } = context.kube
+  const suffixes = ['', `.${namespace}`, `.${namespace}.svc`]
   return [
     ...[name, `*.${name}`, `${name}-gateway`].map((service) => hostOf(context, service)),
+    ...suffixes.flatMap((suffix) => [name + suffix, `${name}-gateway${suffix}`]),
+    ...suffixes.slice(1).map((suffix) => `*.${name}${suffix}`),
     ...Array.from({ length }, (_, at) => (host ?? '').replaceAll('{id}', String(at + 1))),
   ].map(parseCertifiedName)
 }
@@ -87,6 +95,17 @@ function hostsOf(context: Context, cluster: Stratalog): string[] {
 /** The brokers' Secret comes last. Until it exists, a new attempt replaces the others. */
 async function createSecrets(context: Context, cluster: Stratalog): Promise<void> {
   const { kube } = context
+  const { uid = '' } = cluster.metadata
+  const { authority, admin, 'broker-1': own } = secretsOf(cluster)
+  const present = new Map<string, KubeObject | null>()
+  for (const name of [authority, admin]) {
+    const old = await kube.get(SECRET, name)
+    if (old !== null && creatorOf(old) !== uid)
+      throw new Error(
+        `The Secret ${name} is from an earlier cluster; restore ${own} too, or delete it for a new one`,
+      )
+    present.set(name, old)
+  }
   const scratch = await mkdtemp(join(tmpdir(), 'keys-'))
   try {
     const dir = join(scratch, 'secure')
@@ -102,11 +121,7 @@ async function createSecrets(context: Context, cluster: Stratalog): Promise<void
         files['gateway.password'] = randomSecret()
         files['credentials'] += await credentialsFile('gateway', files['gateway.password'])
       }
-      const { uid = '' } = cluster.metadata
-      const old = folder === 'broker-1' ? null : await kube.get(SECRET, name)
-      if (old !== null && old.metadata.annotations?.[CREATOR] !== uid)
-        throw new Error(`The Secret ${name} is from another cluster; delete it, or set spec.secret`)
-      const metadata = old?.metadata ?? { name, annotations: { [CREATOR]: uid } }
+      const metadata = present.get(name)?.metadata ?? { name, annotations: { [CREATOR]: uid } }
       await kube.save({ ...SECRET, metadata, data: secretData(files) })
     }
   } finally {

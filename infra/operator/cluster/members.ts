@@ -11,6 +11,13 @@ import { selectorOf, type Stratalog } from './spec.ts'
 /** A node may be registered again after a repair, with its disk. */
 const NODE_GONE_MS = 300_000
 
+/** On a cluster or a claim, the uid that it had when its brokers started. See custody.ts. */
+export const STARTED = `${GROUP}/started`
+
+/** False for a new object, and for a copy from a backup that is not in use yet. */
+export const hasStarted = ({ metadata: { annotations, uid = '' } }: KubeObject): boolean =>
+  annotations?.[STARTED] === uid
+
 interface Progress {
   readonly conditions?: { reason?: string; message?: string; lastTransitionTime: string }[]
   readonly initContainerStatuses?: { state: { waiting?: { reason?: string } } }[]
@@ -21,7 +28,11 @@ type BrokerPod = KubeObject & Pod & { readonly status: Progress }
 
 interface Claim extends KubeObject {
   readonly spec: { volumeName?: string; resources: { requests: { storage: string } } }
-  readonly status: { phase?: string; capacity?: { storage: string } }
+  readonly status: {
+    phase?: string
+    capacity?: { storage: string }
+    conditions?: { type: string; status: string; lastTransitionTime: string }[]
+  }
 }
 
 interface Term {
@@ -71,6 +82,13 @@ async function isStranded({ api }: Kube, claim: Claim, pod?: BrokerPod): Promise
   return (await cluster.list(core('Node'), `${pin.key} in (${pin.values?.join()})`)).length === 0
 }
 
+/** Some drivers grow a file system only when it is mounted. A newer pod has had that chance. */
+function needsMount(claim: Claim | undefined, { metadata }: BrokerPod): boolean {
+  const pending = claim?.status.conditions?.find(({ type }) => type === 'FileSystemResizePending')
+  if (pending?.status !== 'True') return false
+  return !(Date.parse(metadata.creationTimestamp ?? '') > Date.parse(pending.lastTransitionTime))
+}
+
 async function volumeOf(
   kube: Kube,
   { claim, pod }: Pick<Placed, 'claim' | 'pod'>,
@@ -79,8 +97,10 @@ async function volumeOf(
   if (claim === undefined) return 'none'
   const { metadata, spec, status } = claim
   if (metadata.deletionTimestamp !== undefined) return 'deleting'
-  const isLost = status.phase === 'Lost' || isAnnotated(metadata, `${GROUP}/replace`)
-  if (isLost || (await isStranded(kube, claim, pod))) return 'lost'
+  if (isAnnotated(metadata, `${GROUP}/replace`)) return 'lost'
+  // A restored claim may be back before its volume or its node.
+  if (status.phase === 'Lost' || (await isStranded(kube, claim, pod)))
+    return hasStarted(claim) ? 'lost' : 'awaited'
   if (status.phase !== 'Bound' || bytesOf(status.capacity?.storage) >= bytesOf(size)) return 'fine'
   return bytesOf(spec.resources.requests.storage) < bytesOf(size) ? 'small' : 'growing'
 }
@@ -109,7 +129,8 @@ export async function observeMembers(
       claim,
       state: pod === undefined ? null : await stateOf(pod),
       trouble: troubleOf(pod?.status),
-      isOutdated: pod !== undefined && revision !== set?.status?.updateRevision,
+      isOutdated:
+        pod !== undefined && (revision !== set?.status?.updateRevision || needsMount(claim, pod)),
       volume: await volumeOf(kube, { claim, pod }, cluster.spec.brokers?.storage?.size),
     }
   }

@@ -1,13 +1,15 @@
 // Keeps a cluster's Kubernetes objects equal to the chart's. `helm template` renders them, so the
 // chart is the only description of a pod, and a release that is adopted needs no restart.
 //
-// The API server adds defaults to what it stores. An object therefore counts as applied while it
-// still equals the server's response to the last write.
-import { execFile } from 'node:child_process'
-import { parseAllDocuments } from 'yaml'
+// The API server adds defaults to what it stores, and other controllers add fields. An object
+// therefore counts as applied while the operator still owns all fields of its last write.
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { core, isOwnedBy, orAbsent, referenceTo, type KubeObject, type Type } from '../kube.ts'
+import { ApiError, core, isOwnedBy, orAbsent, referenceTo } from '../kube.ts'
+import type { KubeObject, Type } from '../kube.ts'
+import { render } from './chart.ts'
 import type { Shape } from './decide.ts'
+import { ownFieldsOf, write } from './fields.ts'
+import { bytesOf } from './members.ts'
 import {
   BROKERS_MIN,
   OWN_FIELDS,
@@ -27,17 +29,19 @@ const TYPES: readonly Type[] = [
   { apiVersion: 'monitoring.coreos.com/v1', kind: 'PodMonitor' },
   { apiVersion: 'monitoring.coreos.com/v1', kind: 'PrometheusRule' },
 ]
-const HELM = { timeout: 120_000, maxBuffer: 16 * 1024 * 1024 }
-/** On a StatefulSet, the checksum of its first keys. On a pod, that of later ones. */
+/** On the StatefulSet and its budget, the checksum of the first keys. On a pod, of later ones. */
 const KEYS = `${GROUP}/keys`
-/** The annotations that the last write has set, so that the next can remove them. */
-const ANNOTATED = `${GROUP}/annotations`
-const RESTARTED = 'kubectl.kubernetes.io/restartedAt'
+/** Helm drops a default whose value is null. */
+const NO_IDS = { runAsUser: null, runAsGroup: null, fsGroup: null }
+
+interface Variable {
+  readonly name: string
+  readonly value?: string
+}
 
 interface Template {
-  readonly metadata: { readonly annotations?: Readonly<Record<string, string>> }
   readonly spec: {
-    readonly containers: readonly { readonly env?: readonly { name: string; value?: string }[] }[]
+    readonly containers: readonly { env?: readonly Variable[] }[]
     readonly volumes?: readonly { name: string; secret?: { secretName: string } }[]
   }
 }
@@ -49,18 +53,28 @@ export interface Managed extends KubeObject {
     readonly maxUnavailable?: number
     readonly loadBalancerClass?: string
     readonly template?: Template
-    readonly volumeClaimTemplates?: readonly { spec: { storageClassName?: string } }[]
+    readonly volumeClaimTemplates?: readonly {
+      spec: { storageClassName?: string; resources: { requests: { storage: string } } }
+    }[]
   }
   readonly status?: {
     readonly observedGeneration?: number
     readonly updateRevision?: string
     readonly replicas?: number
     readonly updatedReplicas?: number
+    readonly unavailableReplicas?: number
   }
 }
 
 /** The objects that exist, by `Kind/name`. */
 export type Live = ReadonlyMap<string, Managed>
+
+/** One change of an object. */
+export interface Write {
+  /** Whether restarts must wait for it. Any other object fails alone. */
+  readonly isVital: boolean
+  readonly run: () => Promise<void>
+}
 
 const idOf = ({ kind, metadata }: KubeObject): string => `${kind}/${metadata.name}`
 const isRollout = ({ metadata }: KubeObject): boolean =>
@@ -69,6 +83,22 @@ const isRollout = ({ metadata }: KubeObject): boolean =>
 /** Returns the brokers' StatefulSet. */
 export const setOf = (live: Live, { metadata }: Stratalog): Managed | undefined =>
   live.get(`StatefulSet/${metadata.name}`)
+
+/** Whether a gateway has an old template, or does not serve. */
+export function areGatewaysRolling(live: Live, { metadata }: Stratalog): boolean {
+  const gateways = live.get(`Deployment/${metadata.name}-gateway`)
+  const {
+    observedGeneration,
+    replicas = 0,
+    updatedReplicas = 0,
+    unavailableReplicas = 0,
+  } = gateways?.status ?? {}
+  return (
+    observedGeneration !== gateways?.metadata.generation ||
+    updatedReplicas < replicas ||
+    unavailableReplicas > 0
+  )
+}
 
 /** Returns the shape that the objects have. */
 export function shapeOf(live: Live, cluster: Stratalog): Shape | null {
@@ -79,7 +109,9 @@ export function shapeOf(live: Live, cluster: Stratalog): Shape | null {
 
 /** Finds objects by the chart's labels, so another one with the same name is never replaced. */
 export async function listObjects({ kube }: Context, cluster: Stratalog): Promise<Live> {
-  const lists = TYPES.map((type) => kube.list<Managed>(type, selectorOf(cluster)).catch(orAbsent))
+  const lists = TYPES.map((type) =>
+    kube.list<Managed>(type, selectorOf(cluster), { withManagers: true }).catch(orAbsent),
+  )
   const objects = (await Promise.all(lists)).flatMap((list) => list ?? [])
   return new Map(objects.map((object) => [idOf(object), object]))
 }
@@ -102,7 +134,7 @@ export function checkContinuity(live: Live, cluster: Stratalog): void {
 }
 
 function valuesOf({ settings }: Context, cluster: Stratalog, pods: number, marks: object): object {
-  const { brokers, gateway, networkPolicy } = cluster.spec
+  const { brokers, gateway, networkPolicy, platformUser, podSecurityContext } = cluster.spec
   const operator = {
     namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': settings.namespace } },
     podSelector: { matchLabels: { 'app.kubernetes.io/name': 'stratalog-operator' } },
@@ -110,6 +142,7 @@ function valuesOf({ settings }: Context, cluster: Stratalog, pods: number, marks
   const clients = [...(networkPolicy?.clients ?? [{ podSelector: {} }]), operator]
   return {
     ...Object.fromEntries(Object.entries(cluster.spec).filter(([key]) => !(key in OWN_FIELDS))),
+    ...(platformUser === true && { podSecurityContext: { ...NO_IDS, ...podSecurityContext } }),
     clusterDomain: settings.clusterDomain,
     secret: secretsOf(cluster)['broker-1'],
     admin: { secret: secretsOf(cluster).admin },
@@ -123,110 +156,94 @@ function valuesOf({ settings }: Context, cluster: Stratalog, pods: number, marks
   }
 }
 
-/** Helm needs more memory than the operator, so only one runs at a time. */
-let rendering: Promise<unknown> = Promise.resolve()
-
-async function render(
-  { kube, settings }: Context,
-  name: string,
-  values: string,
-): Promise<Managed[]> {
-  const args = ['template', name, settings.chart, `--namespace=${kube.namespace}`, '--values=-']
-  const run = (): Promise<string> =>
-    new Promise((resolve, reject) => {
-      const helm = execFile('helm', args, HELM, (error, out, err) => {
-        const reason = err
-          .replaceAll(/^Error: (execution error at \S+ )?|Use --debug.*/g, '')
-          .trim()
-        if (error === null) resolve(out)
-        else reject(new Error(reason || error.message))
-      })
-      helm.stdin?.on('error', () => null).end(values)
-    })
-  const text = rendering.then(run, run)
-  rendering = text
-  // Kubernetes reads YAML 1.1, in which 0440 is octal.
-  const all = parseAllDocuments(await text, { version: '1.1' }).map(
-    (one) => one.toJS() as Managed | null,
-  )
-  return TYPES.flatMap(({ kind }) =>
-    all.filter((one): one is Managed => one?.kind === kind),
-  ).filter((one) => !isRollout(one))
-}
-
-/** Keeps what others have added to the metadata, and the mark of `kubectl rollout restart`. */
-function merged(wanted: Managed, live: Managed | undefined, cluster: Stratalog): Managed {
-  const { labels, annotations = {}, ownerReferences = [] } = live?.metadata ?? {}
-  const former = annotations[ANNOTATED]?.split(',') ?? []
-  const metadata = {
-    ...live?.metadata,
-    name: wanted.metadata.name,
-    labels: { ...labels, ...wanted.metadata.labels },
-    annotations: {
-      ...Object.fromEntries(Object.entries(annotations).filter(([key]) => !former.includes(key))),
-      ...wanted.metadata.annotations,
-      [ANNOTATED]: Object.keys(wanted.metadata.annotations ?? {}).join(),
-    },
-    ownerReferences: live && isOwnedBy(live, cluster) ? ownerReferences : [referenceTo(cluster)],
+/** Server-side apply refuses a name that is listed twice. The last counts, and may use the first. */
+function withoutTwins(env: readonly Variable[]): Variable[] {
+  const all = new Map<string, Variable>()
+  for (const one of env) {
+    const own = `$(${one.name})`
+    const value = one.value?.split(own).join(all.get(one.name)?.value ?? own)
+    all.delete(one.name)
+    all.set(one.name, value === undefined ? one : { ...one, value })
   }
-  const object = structuredClone({ ...live, ...wanted, metadata })
-  const { template, volumeClaimTemplates, loadBalancerClass } = live?.spec ?? {}
-  const restartedAt = template?.metadata.annotations?.[RESTARTED]
-  const pod = object.spec?.template?.metadata
-  if (pod) Object.assign(pod, { annotations: { ...pod.annotations, [RESTARTED]: restartedAt } })
-  // Kubernetes refuses to change these. The claims themselves grow.
-  if (live) Object.assign(object.spec ?? {}, { volumeClaimTemplates, loadBalancerClass })
-  return object
+  return [...all.values()]
 }
 
-function signatureOf(wanted: Managed, live: Managed | undefined): string {
-  const { uid, annotations, ownerReferences } = live?.metadata ?? {}
-  const own = Object.keys(wanted.metadata.annotations ?? {}).map((key) => annotations?.[key])
-  return JSON.stringify([wanted, uid, own, ownerReferences, live?.spec, live?.data])
+async function objectsOf(context: Context, name: string, values: object): Promise<Managed[]> {
+  const all: Managed[] = await render(context, name, values)
+  for (const container of all.flatMap(({ spec }) => spec?.template?.spec.containers ?? []))
+    if (container.env) container.env = withoutTwins(container.env)
+  return TYPES.flatMap(({ kind }) => all.filter((one) => one.kind === kind && !isRollout(one)))
 }
+
+const claimBytesOf = ({ spec }: Managed): number =>
+  bytesOf(spec?.volumeClaimTemplates?.[0]?.spec.resources.requests.storage)
+
+const signatureOf = (wanted: Managed, live: Managed | undefined): string =>
+  JSON.stringify([wanted, live?.metadata.uid, ownFieldsOf(live)])
 
 /** The objects of one cluster. */
 export class Objects {
   readonly #context: Context
   readonly #written = new Map<string, string>()
-  #rendered = { values: '', objects: [] as Managed[] }
+  #rendered = { key: '', objects: [] as Managed[] }
 
   constructor(context: Context) {
     this.#context = context
   }
 
   /** Returns the writes that bring the objects to this shape. Throws if the chart refuses. */
-  async writes(
-    cluster: Stratalog,
-    live: Live,
-    shape: Shape,
-    checksum: string,
-  ): Promise<(() => Promise<void>)[]> {
+  async writes(cluster: Stratalog, live: Live, shape: Shape, checksum: string): Promise<Write[]> {
     const { kube } = this.#context
     const { name } = cluster.metadata
-    const first = setOf(live, cluster)?.metadata.annotations?.[KEYS] ?? checksum
+    const [set, budget] = [`StatefulSet/${name}`, `PodDisruptionBudget/${name}`]
+    const first = (live.get(set) ?? live.get(budget))?.metadata.annotations?.[KEYS] ?? checksum
     const marks = checksum === first ? {} : { [KEYS]: checksum }
-    const values = JSON.stringify(valuesOf(this.#context, cluster, shape.pods, marks))
-    if (values !== this.#rendered.values)
-      this.#rendered = { values, objects: await render(this.#context, name, values) }
+    const values = valuesOf(this.#context, cluster, shape.pods, marks)
+    const key = JSON.stringify(values)
+    if (key !== this.#rendered.key)
+      this.#rendered = { key, objects: await objectsOf(this.#context, name, values) }
     const wanted = this.#rendered.objects.map((one): Managed => {
-      if (idOf(one) === `PodDisruptionBudget/${name}` && !shape.allowsEvictions)
-        return { ...one, spec: { ...one.spec, maxUnavailable: 0 } }
-      if (one.kind !== 'StatefulSet') return one
-      const annotations = { ...one.metadata.annotations, [KEYS]: first }
-      return { ...one, metadata: { ...one.metadata, annotations } }
+      const metadata = { ...one.metadata, ownerReferences: [referenceTo(cluster)] }
+      if (idOf(one) === set || idOf(one) === budget)
+        metadata.annotations = { ...metadata.annotations, [KEYS]: first }
+      const isClosed = idOf(one) === budget && !shape.allowsEvictions
+      return { ...one, metadata, ...(isClosed && { spec: { ...one.spec, maxUnavailable: 0 } }) }
     })
     const ids = new Set(wanted.map(idOf))
     const deletions = [...live.values()]
       .filter((one) => !ids.has(idOf(one)) && one.metadata.deletionTimestamp === undefined)
       .filter((one) => isOwnedBy(one, cluster) || isRollout(one))
-      .map((one) => () => kube.delete(one))
+      .map((one) => ({ isVital: isRollout(one), run: () => kube.delete(one) }))
     const saves = wanted
       .filter((one) => this.#written.get(idOf(one)) !== signatureOf(one, live.get(idOf(one))))
-      .map((one) => async () => {
-        const saved = await kube.save(merged(one, live.get(idOf(one)), cluster))
-        this.#written.set(idOf(one), signatureOf(one, saved))
-      })
+      .map((one) => ({
+        isVital:
+          [name, `${name}-scripts`].includes(one.metadata.name) &&
+          !one.apiVersion.startsWith('monitoring'),
+        run: () => this.#save(cluster, one, live.get(idOf(one))),
+      }))
     return [...deletions, ...saves]
+  }
+
+  async #save(cluster: Stratalog, wanted: Managed, live: Managed | undefined): Promise<void> {
+    const { kube } = this.#context
+    if (live?.metadata.deletionTimestamp !== undefined)
+      throw new ApiError(409, `${idOf(live)} is being deleted`)
+    const object = structuredClone(wanted)
+    const { volumeClaimTemplates, loadBalancerClass, replicas } = live?.spec ?? {}
+    // Kubernetes refuses to change these.
+    if (live) Object.assign(object.spec ?? {}, { volumeClaimTemplates, loadBalancerClass })
+    if (
+      live &&
+      cluster.spec.brokers?.storage?.size &&
+      claimBytesOf(live) !== claimBytesOf(wanted)
+    ) {
+      // Only a new StatefulSet gives new claims the new size. It adopts the running pods. The
+      // write proves that Kubernetes accepts its template, and adds no broker yet.
+      Object.assign(object.spec ?? {}, { replicas })
+      await write(kube, object, live)
+      return kube.delete(live, { propagationPolicy: 'Orphan' })
+    }
+    this.#written.set(idOf(wanted), signatureOf(wanted, await write(kube, object, live)))
   }
 }

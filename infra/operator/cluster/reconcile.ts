@@ -6,21 +6,33 @@ import type { Client } from '../../../src/cli/client/client.ts'
 import { requestAction } from '../../../src/cli/client/cluster.ts'
 import { check } from '../../../src/cli/client/retry.ts'
 import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
-import { isBrief, isOwnedBy, referenceTo, type Kube } from '../kube.ts'
+import { isBrief, type Kube } from '../kube.ts'
 import type { Pass } from '../loops.ts'
 import { failure, report, type Verdict } from '../status.ts'
 import { holdLevel, observeHealth, raiseLevel } from './brokers.ts'
 import { advanceCa } from './ca.ts'
+import { demandClaims, hasPast, keepCustody, release } from './custody.ts'
 import { decide, type Observed, type Shape, type Step } from './decide.ts'
 import { ensureKeys } from './keys.ts'
 import { bytesOf, observeMembers, type Placed } from './members.ts'
-import { checkContinuity, listObjects, Objects, setOf, shapeOf } from './objects.ts'
+import {
+  areGatewaysRolling,
+  checkContinuity,
+  listObjects,
+  Objects,
+  setOf,
+  shapeOf,
+  type Live,
+  type Write,
+} from './objects.ts'
 import { Session } from './session.ts'
 import { BROKERS_MIN, countOf, hostOf, STRATALOG, type Context, type Stratalog } from './spec.ts'
 
 /** The wait after a pass, by the reason of its verdict. */
 const WAIT_MS: Readonly<Record<string, number>> = { Working: 200, Waiting: 2000 }
 const IDLE_MS = 10_000
+
+const waiting = (why: string): Verdict => ({ reason: 'Waiting', message: `Waiting: ${why}` })
 
 /** The ports and facts of a step. */
 interface Hands {
@@ -94,20 +106,27 @@ export async function take(
   }
 }
 
-/** Kubernetes deletes the claims with the resource only while they name it as their owner. */
-async function applyDeletionPolicy(
-  kube: Kube,
-  cluster: Stratalog,
-  members: Placed[],
-): Promise<void> {
-  const deletes = cluster.spec.deletionPolicy === 'Delete'
-  for (const { claim } of members) {
-    if (claim === undefined || isOwnedBy(claim, cluster) === deletes) continue
-    await kube.patch(claim, {}, { ownerReferences: deletes ? [referenceTo(cluster)] : null })
-  }
+function verdictOf(error: unknown): Verdict {
+  return isBrief(error) ? waiting(error.message) : failure(error)
 }
 
-function restingVerdict(cluster: Stratalog, members: Placed[], { health }: Observed): Verdict {
+/** Runs the writes that are not vital. One that fails, or that a controller undoes, stops none. */
+async function writeRest(writes: readonly Write[]): Promise<Verdict | null> {
+  const errors: unknown[] = []
+  for (const { run } of writes) await run().catch((error: unknown) => errors.push(error))
+  if (errors.length > 0) return verdictOf(errors[0])
+  return writes.length > 0 ? { reason: 'Working', message: 'Applied the other objects' } : null
+}
+
+function restingVerdict(
+  cluster: Stratalog,
+  live: Live,
+  members: Placed[],
+  { health }: Observed,
+): Verdict {
+  const problem = typeof health === 'string' ? health : health.problem
+  if (problem !== undefined) return { reason: 'Unhealthy', message: problem }
+  if (areGatewaysRolling(live, cluster)) return waiting('a gateway is not ready')
   const size = cluster.spec.brokers?.storage?.size
   const requests = members.map(({ claim }) => bytesOf(claim?.spec.resources.requests.storage))
   const brokers = typeof health === 'string' ? [] : [...health.brokers.values()]
@@ -137,18 +156,18 @@ export function clusterPass(context: Context, name: string): Pass {
     const set = setOf(live, cluster)
     const members = await observeMembers(kube, cluster, set)
     status['brokers'] = `${members.filter(({ state }) => state === 'ready').length}/${count}`
-    // A resource that has failed to adopt a cluster must not take its volumes along.
-    if (cluster.spec.deletionPolicy !== 'Delete' || (set && isOwnedBy(set, cluster)))
-      await applyDeletionPolicy(kube, cluster, members)
+    await keepCustody(kube, cluster, set, members)
     if (isPaused(cluster.metadata)) return { reason: 'Paused', message: 'It is paused' }
     if (count < BROKERS_MIN) throw new Error(`Set spec.brokers.count to ${BROKERS_MIN} or more`)
     checkContinuity(live, cluster)
-    const keys = await ensureKeys(context, cluster, set === undefined && members.length === 0)
+    const isNew = live.size + members.length === 0 && !hasPast(cluster)
+    const keys = await ensureKeys(context, cluster, isNew)
+    if (set === undefined) await demandClaims(kube, cluster, members)
     status['certificateExpires'] = keys.expires
 
     const writes = (shape: Shape) => objects.writes(cluster, live, shape, keys.checksum)
     const apply: Hands['apply'] = async (shape) => {
-      for (const write of await writes(shape)) await write()
+      for (const { isVital, run } of await writes(shape)) if (isVital) await run()
     }
     const admin: Hands['admin'] = (work) =>
       session.use(context, cluster, ({ client }) => {
@@ -156,10 +175,14 @@ export function clusterPass(context: Context, name: string): Pass {
         return work(client)
       })
     const shape = shapeOf(live, cluster)
+    const due = shape === null ? null : await writes(shape)
+    const isApplied = due !== null && !due.some(({ isVital }) => isVital)
+    // After `kubectl scale`, the missing brokers come back and still need their Services.
+    const rest = isApplied && (shape?.pods ?? 0) >= count ? await writeRest(due) : null
     const observed: Observed = {
       shape,
       members,
-      isApplied: shape !== null && (await writes(shape)).length === 0,
+      isApplied,
       isSeen: set?.status?.observedGeneration === set?.metadata.generation,
       spread: (cluster.status?.['spread'] as number | undefined) ?? null,
       health: await admin((client) => observeHealth(client, allowDowntime)).catch(
@@ -170,10 +193,10 @@ export function clusterPass(context: Context, name: string): Pass {
 
     const decision = decide({ count, featureLevel }, observed)
     if (decision === null) {
-      const verdict = await advanceCa(context, cluster, live, status)
-      return verdict ?? restingVerdict(cluster, members, observed)
+      const verdict = rest ?? (await advanceCa(context, cluster, live, status))
+      return verdict ?? restingVerdict(cluster, live, members, observed)
     }
-    if (typeof decision === 'string') return { reason: 'Waiting', message: `Waiting: ${decision}` }
+    if (typeof decision === 'string') return waiting(decision)
     const message = await take(decision, { kube, cluster, members, apply, admin })
     if ('spread' in decision) status['spread'] = decision.spread
     return { reason: 'Working', message }
@@ -183,13 +206,11 @@ export function clusterPass(context: Context, name: string): Pass {
     const cluster = await kube.get<Stratalog>(STRATALOG, name)
     if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) {
       session.close()
+      if (cluster !== null) await release(context, cluster)
       return null
     }
     const status = { bootstrap: `${hostOf(context, name)}:9092` }
-    const verdict = await advance(cluster, status).catch((error: unknown) => {
-      if (!isBrief(error)) return failure(error)
-      return { reason: 'Waiting', message: `Waiting: ${error.message}` }
-    })
+    const verdict = await advance(cluster, status).catch(verdictOf)
     await report(kube, cluster, verdict, status)
     return WAIT_MS[verdict.reason] ?? IDLE_MS
   }

@@ -19,6 +19,10 @@ export const OWN_FIELDS = {
     description: 'Restarts brokers although a topic that cannot spare a replica then pauses.',
   },
   encrypt: { type: 'boolean', description: 'Gives a new cluster a key for encryption at rest.' },
+  platformUser: {
+    type: 'boolean',
+    description: "Leaves the pods' user and group ids to the platform, as OpenShift requires.",
+  },
   deletionPolicy: {
     enum: ['Retain', 'Delete'],
     description: 'Whether the volumes are deleted with this resource. The bucket and keys stay.',
@@ -41,6 +45,9 @@ export interface Stratalog extends Reported {
     readonly gateway?: { readonly tlsSecret?: string; readonly podAnnotations?: object }
     readonly external?: { readonly host?: string; readonly tlsSecret?: string }
     readonly networkPolicy?: { readonly clients?: readonly object[] }
+    readonly podSecurityContext?: object
+    readonly restore?: number
+    readonly platformUser?: boolean
     readonly featureLevel?: number
     readonly allowDowntime?: boolean
     readonly encrypt?: boolean

@@ -6,10 +6,11 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { KubeConfig, Watch } from '@kubernetes/client-node'
 import { loadGc } from '../../../src/platform/process/idle-collection.ts'
-import { ApiError, type Api, type Settings } from '../kube.ts'
+import { ApiError, jsonOf, MANAGER, type Api, type Settings } from '../kube.ts'
 import { runOperator } from '../operator.ts'
 
 const REQUEST_MS_MAX = 30_000
+const PATCH_TYPES: Record<string, string> = { PATCH: 'merge-patch+json', APPLY: 'apply-patch+yaml' }
 const COLLECTION_MS = 5000
 /** More than this is the data of a running pass, which will soon be garbage. */
 const LIVE_BYTES_MAX = 32 * 1024 * 1024
@@ -29,16 +30,17 @@ const agent = new Agent({ keepAlive: true })
 
 const api: Api = {
   async request(method, path, body) {
-    const bytes = Buffer.from(body === undefined ? '' : JSON.stringify(body))
-    const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+    const bytes = Buffer.from(body === undefined ? '' : jsonOf(body))
+    const type = `application/${PATCH_TYPES[method] ?? 'json'}`
+    const query = method === 'APPLY' ? `?fieldManager=${MANAGER}&force=true` : ''
     const options: RequestOptions = {
-      method,
+      method: method in PATCH_TYPES ? 'PATCH' : method,
       headers: { 'content-type': type, 'content-length': bytes.length, 'user-agent': 'stratalog' },
       signal: AbortSignal.timeout(REQUEST_MS_MAX),
     }
     await config.applyToHTTPSOptions(options)
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(server + path, { ...options, agent }, resolve)
+      request(server + path + query, { ...options, agent }, resolve)
         .on('error', ({ message }) => reject(new ApiError(503, message)))
         .end(bytes)
     })

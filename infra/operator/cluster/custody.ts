@@ -1,0 +1,97 @@
+// Guards a cluster's volumes when its resource is deleted, or comes back from a backup.
+//
+// A backup keeps annotations, but each restored object gets a new uid. An annotation with the
+// object's own uid therefore tells the original from a copy. Claims have no owner, because
+// Kubernetes would delete a restored claim whose owner's uid is gone.
+import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import { core, isOwnedBy, orAbsent, orNone, type Kube, type KubeObject } from '../kube.ts'
+import { creatorOf } from './keys.ts'
+import { hasStarted, observeMembers, STARTED, type Placed } from './members.ts'
+import { listObjects, setOf } from './objects.ts'
+import { countOf, secretsOf, STRATALOG, type Context, type Stratalog } from './spec.ts'
+
+const FINALIZER = `${GROUP}/delete-volumes`
+/** The value of `spec.restore` that the brokers have had. It stays in the spec afterwards. */
+const RESTORED = `${GROUP}/restored`
+
+const isRestoring = ({ spec, metadata }: Stratalog): boolean =>
+  (spec.restore ?? 0) > Number(metadata.annotations?.[RESTORED] ?? 0)
+const otherFinalizers = ({ metadata }: KubeObject): string[] =>
+  metadata.finalizers?.filter((one) => one !== FINALIZER) ?? []
+
+/** Whether this resource, or the one that it is a copy of, has had brokers. */
+export const hasPast = ({ metadata, spec, status }: Stratalog): boolean =>
+  Boolean(spec.restore) || (metadata.annotations?.[STARTED] ?? status?.['spread']) !== undefined
+
+/** Marks the resource and the claims that are in use, and follows the deletion policy. */
+export async function keepCustody(
+  kube: Kube,
+  cluster: Stratalog,
+  set: KubeObject | undefined,
+  members: readonly Placed[],
+): Promise<void> {
+  // A resource that has failed to adopt a cluster must not take its volumes along.
+  if (hasStarted(cluster) || (set && isOwnedBy(set, cluster))) {
+    const deletes = cluster.spec.deletionPolicy === 'Delete'
+    const finalizers = [...otherFinalizers(cluster), ...(deletes ? [FINALIZER] : [])]
+    const { uid, finalizers: present = [] } = cluster.metadata
+    const annotations = { [STARTED]: uid, [RESTORED]: cluster.spec.restore?.toString() }
+    if (!hasStarted(cluster) || isRestoring(cluster) || finalizers.length !== present.length)
+      await kube.patch(cluster, {}, { annotations, finalizers })
+  }
+  for (const { claim, state } of members) {
+    if (claim === undefined) continue
+    // Release 0.3.0 made the resource an owner.
+    const { ownerReferences: owners = [], uid } = claim.metadata
+    const ownerReferences = owners.filter(({ kind }) => kind !== STRATALOG.kind)
+    const starts = (state === 'ready' || state === 'serving') && !hasStarted(claim)
+    if (starts || ownerReferences.length < owners.length)
+      await kube.patch(
+        claim,
+        {},
+        { ownerReferences, ...(starts && { annotations: { [STARTED]: uid } }) },
+      )
+  }
+}
+
+/**
+ * Throws while a cluster that has run before lacks a claim. Call it before the StatefulSet is
+ * created, because that fills each gap with an empty claim, which a restore then skips.
+ */
+export async function demandClaims(
+  kube: Kube,
+  cluster: Stratalog,
+  members: readonly Placed[],
+): Promise<void> {
+  const { name, uid } = cluster.metadata
+  if (hasStarted(cluster) || (isRestoring(cluster) && members.length === 0)) return
+  const creator = creatorOf(await kube.get(core('Secret'), secretsOf(cluster)['broker-1'])) ?? uid
+  if (!hasPast(cluster) && members.length === 0 && creator === uid) return
+  const length = Math.max(countOf(cluster), ...members.map(({ id }) => id))
+  const missing = Array.from({ length }, (_, at) => at + 1)
+    .filter((id) => !members.some((one) => one.id === id && !/none|deleting/.test(one.volume)))
+    .map((id) => `data-${name}-${id}`)
+  if (missing.length === 0) return
+  throw new Error(
+    `This cluster has run before, and lacks the claims ${missing.join(', ')}. Restore them, or ` +
+      'raise spec.restore to restore all from the bucket. To start these brokers empty, run ' +
+      `'kubectl annotate -n ${kube.namespace} --overwrite stratalog/${name} ${STARTED}=${uid}'`,
+  )
+}
+
+/** Deletes the claims of a deleted resource if its last spec says so, and lets the resource go. */
+export async function release(context: Context, cluster: Stratalog): Promise<void> {
+  const { kube } = context
+  const { finalizers = [] } = cluster.metadata
+  if (!finalizers.includes(FINALIZER)) return
+  const deleteClaims = async (): Promise<void> => {
+    const set = setOf(await listObjects(context, cluster), cluster)
+    // With --cascade=orphan the brokers go on.
+    if (finalizers.includes('orphan') || (set && !isOwnedBy(set, cluster))) return
+    for (const { claim } of await observeMembers(kube, cluster))
+      if (claim) await kube.delete(claim).catch(orAbsent)
+  }
+  if (cluster.spec.deletionPolicy === 'Delete' && hasStarted(cluster))
+    await deleteClaims().catch(orNone)
+  await kube.patch(cluster, {}, { finalizers: otherFinalizers(cluster) }).catch(orAbsent)
+}

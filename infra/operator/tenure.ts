@@ -1,0 +1,39 @@
+// Lets one installation of the operator serve a namespace. Two would restart brokers at the same
+// time, and undo each other's templates. The first records its name on the namespace's clusters,
+// and any other only reports that.
+import { GROUP } from '../../src/cli/apply/kinds.ts'
+import { STRATALOG, type Context } from './cluster/spec.ts'
+import type { KubeObject } from './kube.ts'
+import type { Pass } from './loops.ts'
+import { announce, failure } from './status.ts'
+
+const OPERATOR = `${GROUP}/operator`
+/** Kubernetes forgets an event after an hour. A handover wakes the loop at once. */
+const REMINDER_MS = 600_000
+
+const holderOf = ({ metadata }: KubeObject) => metadata.annotations?.[OPERATOR]
+const ageOf = ({ metadata }: KubeObject): number => Date.parse(metadata.creationTimestamp ?? '')
+
+/** Returns a pass that runs `pass` only while the namespace belongs to this installation. */
+export function withTenure({ kube, settings }: Context, pass: Pass): Pass {
+  const self = `${settings.namespace}/${settings.name}`
+  let remindMs = 0
+  return async () => {
+    const clusters = (await kube.list(STRATALOG)).sort((a, b) => ageOf(a) - ageOf(b))
+    const held = clusters.find(holderOf)
+    if (held === undefined || holderOf(held) === self) {
+      // Two installations begin with the same cluster, so the second gets a conflict.
+      for (const cluster of clusters.filter((one) => !holderOf(one)))
+        await kube.patch(cluster, {}, { annotations: { [OPERATOR]: self } })
+      return pass()
+    }
+    if (Date.now() >= remindMs) {
+      const message =
+        `The operator ${self} leaves this namespace to ${holderOf(held)}. To hand it over, run ` +
+        `'kubectl annotate -n ${kube.namespace} --overwrite stratalogs --all ${OPERATOR}=${self}'`
+      await announce(kube, held, failure(message))
+      remindMs = Date.now() + REMINDER_MS
+    }
+    return REMINDER_MS
+  }
+}
