@@ -27,14 +27,24 @@ const CONTROLLERS =
   'deployment,replicaset,disruption,garbagecollector,serviceaccount,endpoint,' +
   'persistentvolume-binder,pvc-protection,root-ca-cert-publisher'
 
+/** Sends a request as an administrator. */
+export const send = (
+  method: string,
+  path: string,
+  headers: object,
+  body?: string,
+): Promise<Response> =>
+  fetch(new URL(path, `${SERVER}/api/v1/`), {
+    method,
+    headers: { authorization: `Bearer ${TOKEN}`, ...headers },
+    body: body ?? null,
+  })
+
 /** Calls the API as an administrator. A relative path is in the core group. Throws on failure. */
 export async function api<T>(method: string, path: string, body?: object): Promise<T> {
   const type = method === 'PATCH' ? 'merge-patch+json' : 'json'
-  const response = await fetch(new URL(path, `${SERVER}/api/v1/`), {
-    method,
-    headers: { authorization: `Bearer ${TOKEN}`, 'content-type': `application/${type}` },
-    ...(body && { body: JSON.stringify(body) }),
-  })
+  const headers = { 'content-type': `application/${type}` }
+  const response = await send(method, path, headers, body && JSON.stringify(body))
   if (!response.ok) throw new Error(await response.text())
   return (await response.json()) as T
 }

@@ -13,7 +13,7 @@ import { type Container, publishNames, startContainer, unplug } from '../image/c
 import type { Image } from '../image/image.ts'
 import { api, NAMESPACE, NODE_ADDRESS } from './control-plane.ts'
 import type { Pod, PodContainer, Probe } from './pod.ts'
-import { createVolumes, environmentOf, expand } from './pod.ts'
+import { ASSIGNED_ID, createVolumes, environmentOf, expand } from './pod.ts'
 import { enforcePolicies } from './policy.ts'
 
 const IMAGE = 'stratalog:local'
@@ -208,7 +208,7 @@ export class Kubelet {
     host: number,
     volumes: Record<string, string>,
   ): Promise<Container> {
-    const { runAsUser, runAsGroup } = pod.spec.securityContext
+    const { runAsUser = ASSIGNED_ID, runAsGroup = ASSIGNED_ID } = pod.spec.securityContext
     const { root, WorkingDir } = must(this.images.get(spec.image), 'The image exists')
     const env = await environmentOf(pod, spec)
     return startContainer({

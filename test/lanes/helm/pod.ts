@@ -57,12 +57,15 @@ export interface Pod {
     readonly nodeName?: string
     readonly serviceAccountName: string
     readonly terminationGracePeriodSeconds: number
-    readonly securityContext: { runAsUser: number; runAsGroup: number; fsGroup: number }
+    readonly securityContext: { runAsUser?: number; runAsGroup?: number; fsGroup?: number }
     readonly initContainers?: PodContainer[]
     readonly containers: [PodContainer]
     readonly volumes: Volume[]
   }
 }
+
+/** The id of a pod that names none. Like OpenShift's, it is unknown to the image. */
+export const ASSIGNED_ID = 54321
 
 /** Replaces each `$(NAME)` that is defined. */
 export const expand = (text: string, env: Strings): string =>
@@ -105,14 +108,15 @@ export async function environmentOf(pod: Pod, container: PodContainer): Promise<
 
 /** Returns the folder of each volume. Root owns the files, so access depends on fsGroup. */
 export async function createVolumes(pod: Pod, directory: string): Promise<Strings> {
-  const { fsGroup } = pod.spec.securityContext
+  const { fsGroup = ASSIGNED_ID } = pod.spec.securityContext
   const folders: Strings = {}
   for (const volume of pod.spec.volumes) {
     const claim = volume.persistentVolumeClaim?.claimName
+    const path = `${NAMESPACE}/persistentvolumeclaims/${claim}`
     const owner = claim
-      ? await api<Pick<Pod, 'metadata'>>('GET', `${NAMESPACE}/persistentvolumeclaims/${claim}`)
-      : pod
-    const folder = join(directory, 'volumes', owner.metadata.uid, volume.name)
+      ? (await api<{ spec: { volumeName: string } }>('GET', path)).spec.volumeName
+      : pod.metadata.uid
+    const folder = join(directory, 'volumes', owner, volume.name)
     mkdirSync(folder, { recursive: true })
     chownSync(folder, 0, fsGroup)
     chmodSync(folder, 0o2770)

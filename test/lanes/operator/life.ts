@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parse, stringify } from 'yaml'
+import type { KubeObject } from '../../../infra/operator/kube.ts'
 import { must } from '../../../src/base/assert.ts'
 import { resource } from '../../cli/apply/samples.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
@@ -22,7 +23,7 @@ import {
   download,
 } from './stage.ts'
 import { eventually, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
-import { startStage, underKills } from './stage.ts'
+import { field, startStage, STRIMZI, underKills } from './stage.ts'
 
 const [, example = ''] =
   /```yaml cluster\n([^`]+)/.exec(readFileSync('docs/deploy/operator.md', 'utf8')) ?? []
@@ -30,6 +31,7 @@ const envFrom = [{ secretRef: { name: 'bucket' } }]
 const VALUES = {
   image: 'stratalog:local',
   store: `s3://bucket?endpoint=http://${SERVER_HOST}:7070&region=us-east-1&pathStyle=true`,
+  ...(isFull && { podSecurityContext: { runAsUser: 4711, runAsGroup: 4712, fsGroup: 4712 } }),
   brokers: {
     envFrom,
     settings: {
@@ -46,8 +48,6 @@ let isEnding = false
 const declare = (spec: object): Promise<void> =>
   apply(stringify({ ...parse(example), spec: { ...VALUES, ...spec } }))
 const podOf = (id: number) => must(kubelet.find(`stratalog-${id}`), 'The pod exists').pod
-const field = (object: string, path: string): Promise<string> =>
-  shell(`kubectl get ${object} -o 'jsonpath={${path}}'`)
 const claims = async (): Promise<string> =>
   (await field('pvc', '.items[*].metadata.name')).replaceAll(/\D/g, '')
 const level = async (): Promise<unknown> => (await get(CLUSTER)).status?.['featureLevel']
@@ -123,6 +123,24 @@ async function renew(): Promise<void> {
     await eventually('the certificate', async () => assert.notEqual(await servedSerial(id), before))
 }
 
+/** The spec drops a field while it is paused, so only the new operator can remove it. */
+async function upgradeOperator(): Promise<void> {
+  await shell(`kubectl annotate ${CLUSTER} stratalog.io/paused=true`)
+  await change(CLUSTER, { brokers: { podLabels: null } })
+  await awaitVerdict(CLUSTER, /^Paused/)
+  assert.match(await field('pvc', '..ownerReferences'), /Stratalog/)
+  await run('kubectl', 'apply', '-f', 'infra/helm/operator/crds')
+  await installOperator('replicas=1,namespaces={streams}')
+  await eventually('the new operator', async () =>
+    assert.equal(await field('pvc', '..ownerReferences'), ''),
+  )
+  await shell(`kubectl annotate ${CLUSTER} stratalog.io/paused-`)
+  await settle('123')
+  assert.equal(await field('pods', '..labels.dropped'), '')
+  await shell(`openssl s_client -connect ${DOMAIN}:9092 -CAfile stratalog-admin/ca.crt \\
+    -verify_hostname stratalog.streams -verify_return_error </dev/null`)
+}
+
 async function upgrade(): Promise<void> {
   await admin('topic create single --replicas 1')
   await change(CLUSTER, { image: VALUES.image })
@@ -131,10 +149,10 @@ async function upgrade(): Promise<void> {
   assert.deepEqual(stopped, [])
   await apply(resource('Topic', 'single', { replicas: 3 }))
   await settle('123')
-  assert.equal(await level(), 3)
-  await change(CLUSTER, { featureLevel: 4 })
-  await settle('')
   assert.equal(await level(), 4)
+  await change(CLUSTER, { featureLevel: 5 })
+  await settle('')
+  assert.equal(await level(), 5)
 }
 
 async function grow(): Promise<void> {
@@ -196,12 +214,17 @@ async function growVolumes(): Promise<void> {
   await change(CLUSTER, { brokers: { storage: { size: '1Ti' } } })
   await awaitVerdict(CLUSTER, /is growing/)
   assert.equal(await field('pvc', '..requests.storage'), '1Ti 1Ti 1Ti')
-  // Stands in for the storage driver.
-  for (const id of [1, 2, 3]) {
-    const path = `${NAMESPACE}/persistentvolumeclaims/data-stratalog-${id}/status`
-    await api('PATCH', path, { status: { capacity: { storage: '1Ti' } } })
-  }
-  await settle('')
+  // Stands in for the storage driver. It grows the file system of broker 2 only at a mount.
+  const report = (id: number, status: object) =>
+    api('PATCH', `${NAMESPACE}/persistentvolumeclaims/data-stratalog-${id}/status`, { status })
+  const pending = { type: 'FileSystemResizePending', status: 'True' }
+  await report(2, { conditions: [{ ...pending, lastTransitionTime: new Date() }] })
+  await eventually('the restart', () => assert.deepEqual(stopped, ['2']))
+  await awaitVerdict(CLUSTER, /is growing/)
+  for (const id of [1, 2, 3]) await report(id, { capacity: { storage: '1Ti' }, conditions: null })
+  await settle('2')
+  for (const volume of (await field('pvc', '..volumeName')).split(' '))
+    await api('PATCH', `persistentvolumes/${volume}`, { spec: { capacity: { storage: '1Ti' } } })
 }
 
 async function repairMistakes(): Promise<void> {
@@ -271,10 +294,43 @@ async function deleteCluster(): Promise<void> {
   isEnding = false
 }
 
-async function adopt(): Promise<void> {
-  const records = async (): Promise<string[]> =>
-    (await admin('consume orders --from=start --until-end')).split(/\s+/).sort()
+const records = async (): Promise<string[]> =>
+  (await admin('consume orders --from=start --until-end')).split(/\s+/).sort()
+
+/** The objects come back in the worst order, with new uids and their old owners. */
+async function restoreBackup(): Promise<void> {
   const before = await records()
+  const secrets = ['admin', 'broker', 'authority'].map((name) => `secret/stratalog-${name}`)
+  const volumes = (await field('pvc', '..volumeName')).split(' ')
+  const rest = [...secrets, ...[1, 2, 3].map((id) => `pvc/data-stratalog-${id}`)].join(' ')
+  const backup: KubeObject[] = JSON.parse(await field(`${CLUSTER} ${rest}`, '.items'))
+  await change(CLUSTER, { deletionPolicy: 'Retain' })
+  await deleteCluster()
+  assert.equal(await claims(), '123')
+  await shell(`kubectl delete ${rest}`)
+  const waits = [
+    /admin is missing/,
+    /broker is missing/,
+    /claims \S+1/,
+    /claims \S+1/,
+    /claims \S+2/,
+    /claims \S+3/,
+    /restore the volume/,
+  ]
+  for (const [at, object] of backup.entries()) {
+    const metadata = { ...object.metadata, uid: undefined, resourceVersion: undefined }
+    await apply(JSON.stringify({ ...object, metadata }))
+    await awaitVerdict(CLUSTER, waits[at])
+  }
+  for (const volume of volumes)
+    await api('PATCH', `persistentvolumes/${volume}`, { spec: { claimRef: null } })
+  await settle('')
+  assert.deepEqual(await records(), before)
+}
+
+async function adopt(): Promise<void> {
+  const before = await records()
+  await change(CLUSTER, { deletionPolicy: 'Retain' })
   await deleteCluster()
   const values = { ...VALUES, secret: 'stratalog-broker', admin: { secret: 'stratalog-admin' } }
   const file = join(directory, 'values.yaml')
@@ -313,7 +369,9 @@ await frame.run(async () => {
     stopped.push(id)
   }
   await scene('the resource gives a secure cluster in three zones', async () => {
-    await declare(isFull ? { image: 'stratalog:released' } : {})
+    const brokers = { ...VALUES.brokers, podLabels: { dropped: 'soon' } }
+    const released = { image: 'stratalog:released', deletionPolicy: 'Delete', brokers }
+    await declare(isFull ? released : { platformUser: true })
     await settle('')
     await download('stratalog-admin')
     await eventually('a healthy cluster', async () =>
@@ -322,12 +380,14 @@ await frame.run(async () => {
   })
   await apply(resource('Topic', 'orders', { partitions: 6 }))
   await awaitVerdict('topics/orders')
+  const load = await startLoad('orders')
+  if (isFull)
+    await scene('a new operator takes over the objects, and adds the short names', upgradeOperator)
   if (!isSkipped('users')) {
     await resources.applyResources()
     await resources.refuseMistakes()
   }
-  const load = await startLoad('orders')
-  await scene('a new certificate restarts each broker once', renew)
+  if (!isFull) await scene('a new certificate restarts each broker once', renew)
   if (isFull) {
     await scene('growth to five moves data, and restarts no broker', grow)
     await scene('shrinking to three drains, and leaves nothing behind', shrink)
@@ -345,12 +405,13 @@ await frame.run(async () => {
   if (isFull && !isSkipped('users')) await resources.rotatePassword()
   await resources.checkIdle(kubelet, isFull ? 70 : 12)
   if (isFull) await handOver()
-  await resources.applyExamples()
+  if (isFull || STRIMZI) await resources.applyExamples()
   const at = process.argv.indexOf('--topics')
   if (at > 0) {
     await resources.createTopics(Number(process.argv[at + 1]))
     await resources.checkIdle(kubelet, 70)
   }
+  if (isFull) await scene('a backup comes back in the worst order', restoreBackup)
   if (isFull) await adopt()
   return counts
 })

@@ -103,8 +103,7 @@ export async function rotatePassword(): Promise<void> {
 }
 
 /** `apply` takes the files as they are. The operator needs this cluster's name in the label. */
-export async function applyExamples(): Promise<void> {
-  if (STRIMZI === undefined) return
+async function applyOriginals(): Promise<void> {
   for (const file of (
     await shell(`grep -rlE '^kind: Kafka(User|Topic)$' ${STRIMZI}/examples`)
   ).split('\n')) {
@@ -118,15 +117,37 @@ export async function applyExamples(): Promise<void> {
     )
     await awaitAll()
   }
+}
+
+/** The user has the shape of Strimzi's example: it reads a topic in one group, and writes to it. */
+export async function applyExamples(): Promise<void> {
+  const acls = [
+    ['topic', 'my-topic', 'Describe', 'Read'],
+    ['group', 'my-group', 'Read'],
+    ['topic', 'my-topic', 'Create', 'Describe', 'Write'],
+  ].map(([type, name, ...operations]) => {
+    return { resource: { type, name, patternType: 'literal' }, operations, host: '*' }
+  })
+  const user = { authentication: { type: 'tls' }, authorization: { type: 'simple', acls } }
+  if (STRIMZI !== undefined) await applyOriginals()
+  else await apply(strimzi('KafkaTopic', 'my-topic', {}), strimzi('KafkaUser', 'my-user', user))
+  await awaitAll()
   await download('my-user')
   const login = withCertificate('my-user')
-  const consume = (topic: string) =>
-    shell(`stratalog consume ${topic} --from start --until-end ${login}`)
+  const asUser = (line: string) => shell(`stratalog ${line} ${login}`)
+  const consume = 'consume --from start --until-end'
   await eventually('the rights', () => write('my-topic', login))
-  assert.match(await consume('my-topic'), /x/)
+  assert.match(await asUser(`${consume} my-topic --group my-group`), /x/)
   await assert.rejects(write('orders', login), /AUTHORIZATION/)
-  await assert.rejects(consume('orders'), /AUTHORIZATION/)
-  ok("Strimzi's examples apply, and their user may use only its topic")
+  for (const line of [
+    `${consume} orders`,
+    `${consume} my-topic --group other`,
+    'topic create other',
+    'topic delete my-topic',
+    'acl list',
+  ])
+    await assert.rejects(asUser(line), /AUTHORIZATION/, line)
+  ok("Strimzi's example user may use only its topic and its group")
 }
 
 export async function createTopics(count: number): Promise<void> {

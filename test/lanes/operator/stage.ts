@@ -14,6 +14,7 @@ import { build, buildah, buildImage, exported, run } from '../image/image.ts'
 
 /** A roll under kills takes six minutes on half a core. */
 const WAIT_MS_MAX = 720_000
+const RELEASED = join(exported('WORK'), 'released')
 
 export const DOMAIN = 'stratalog.streams.svc.cluster.local'
 export const ACCOUNT = 'system:serviceaccount:streams:operator'
@@ -40,6 +41,9 @@ export const pathOf = (name: string, namespace = NAMESPACE): string =>
 export const get = (name: string): Promise<Reported> => api('GET', pathOf(name))
 export const change = (name: string, spec: object): Promise<unknown> =>
   api('PATCH', pathOf(name), { spec })
+
+export const field = (object: string, path: string): Promise<string> =>
+  shell(`kubectl get ${object} -o 'jsonpath={${path}}'`)
 
 export async function apply(...texts: string[]): Promise<void> {
   writeFileSync(join(directory, 'next.yaml'), texts.join(''))
@@ -82,20 +86,25 @@ async function buildImages(): Promise<Kubelet> {
   const kubelet = new Kubelet(frame, image)
   const publish = async (tag: string, name: string): Promise<void> => {
     const root = await buildah('mount', await buildah('from', '--pull-never', tag))
-    kubelet.images.set(name, { ...image, root })
+    const { config } = JSON.parse(await buildah('inspect', '--type=image', tag)).OCIv1
+    kubelet.images.set(name, { ...config, root })
   }
   const helm = await buildah('from', 'scratch')
   await buildah('copy', helm, await shell('command -v helm'), '/usr/bin/helm')
   await buildah('commit', '--rm', helm, 'helm')
-  await buildah(
-    ...['build', '--isolation=chroot', '--pull-never', '--tag=operator'],
-    ...['--build-arg=BASE=localhost/stratalog', '--build-arg=HELM=localhost/helm'],
-    ...['--file=infra/operator/Dockerfile', join(exported('WORK'), 'context')],
-  )
-  await publish('operator', 'operator:local')
+  const buildOperator = async (tree: string, context: string, name: string): Promise<void> => {
+    await buildah(
+      ...['build', '--isolation=chroot', '--pull-never', '--tag=operator'],
+      ...['--build-arg=BASE=localhost/stratalog', '--build-arg=HELM=localhost/helm'],
+      ...[`--file=${tree}/infra/operator/Dockerfile`, join(context, 'context')],
+    )
+    await publish('operator', name)
+  }
+  await buildOperator('.', exported('WORK'), 'operator:local')
   if (isFull) {
     await build(dirname(exported('LANE_OLDER')))
     await publish('stratalog', 'stratalog:released')
+    await buildOperator(RELEASED, RELEASED, 'operator:released')
   }
   return kubelet
 }
@@ -143,11 +152,11 @@ async function prepareKubernetes(): Promise<void> {
 }
 
 /** Installs the operator, or changes its values. The short form uses `kubectl apply`. */
-export async function installOperator(values: string): Promise<void> {
+export async function installOperator(values: string, isReleased = false): Promise<void> {
   const chart = [
     'operator',
-    'infra/helm/operator',
-    `--set=image=operator:local,strimzi=v1,${values}`,
+    join(isReleased ? RELEASED : '.', 'infra/helm/operator'),
+    `--set=image=operator:${isReleased ? 'released' : 'local'},strimzi=v1,${values}`,
   ]
   if (isFull) await run('helm', 'upgrade', '--install', ...chart)
   else {
@@ -164,6 +173,6 @@ export async function startStage(): Promise<Kubelet> {
   const [kubelet] = await Promise.all([buildImages(), prepareKubernetes()])
   kubelet.restarts = (name) => name.startsWith('operator')
   void kubelet.run()
-  await installOperator('replicas=1,namespaces={streams}')
+  await installOperator('replicas=1,namespaces={streams}', isFull)
   return kubelet
 }
