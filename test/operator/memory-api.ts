@@ -48,7 +48,7 @@ export class MemoryApi implements Api {
       deletionTimestamp,
       uid: old?.metadata.uid ?? resourceVersion,
     }
-    const base = method === 'DELETE' ? old : merge(method === 'PATCH' ? old : {}, body)
+    const base = method === 'DELETE' ? old : merge(/PATCH|APPLY/.test(method) ? old : {}, body)
     const next = merge(base, { metadata }) as KubeObject
     if (next.metadata.deletionTimestamp && !next.metadata.finalizers?.length)
       this.objects.delete(key)

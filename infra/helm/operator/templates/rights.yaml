@@ -28,7 +28,7 @@ metadata: { name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namesp
 {{- include "operator.grant" (list $ $prefix .) }}
 rules:
   - { apiGroups: [stratalog.io], resources: [stratalogs, {{ join ", " $kinds }}], verbs: [list, watch] }
-  - { apiGroups: [stratalog.io], resources: [stratalogs], verbs: [get] }
+  - { apiGroups: [stratalog.io], resources: [stratalogs], verbs: [get, patch] }
   - { apiGroups: [stratalog.io], resources: [stratalogs/status, {{ join "/status, " $kinds }}/status], verbs: [patch] }
   # For the finalizer of a resource that deletes its data.
   - { apiGroups: [stratalog.io], resources: [topics, tables, schemas, links], verbs: [patch] }
@@ -40,7 +40,7 @@ rules:
   - { apiGroups: [''], resources: [pods], verbs: [list, delete] }
   - { apiGroups: [''], resources: [pods/eviction, events], verbs: [create] }
   - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch, delete] }
-  - { apiGroups: [''], resources: [services, configmaps, serviceaccounts], verbs: &manage [list, create, update, delete] }
+  - { apiGroups: [''], resources: [services, configmaps, serviceaccounts], verbs: &manage [list, create, update, patch, delete] }
   - { apiGroups: [apps], resources: [statefulsets, deployments], verbs: *manage }
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: *manage }
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: *manage }
