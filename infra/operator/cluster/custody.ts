@@ -12,7 +12,7 @@ import { countOf, secretsOf, STRATALOG, type Context, type Stratalog } from './s
 
 const FINALIZER = `${GROUP}/delete-volumes`
 /** The value of `spec.restore` that the brokers have had. It stays in the spec afterwards. */
-const RESTORED = `${GROUP}/restored`
+const RESTORED = `${GROUP}/restore-number`
 
 const isRestoring = ({ spec, metadata }: Stratalog): boolean =>
   (spec.restore ?? 0) > Number(metadata.annotations?.[RESTORED] ?? 0)
