@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { holdLevel, observeHealth } from '../../infra/operator/cluster/brokers.ts'
 import { decide, type Decision } from '../../infra/operator/cluster/decide.ts'
 import type { Placed } from '../../infra/operator/cluster/members.ts'
-import { take } from '../../infra/operator/cluster/reconcile.ts'
+import { restingVerdict, take } from '../../infra/operator/cluster/reconcile.ts'
 import type { Stratalog } from '../../infra/operator/cluster/spec.ts'
 import { core, Kube } from '../../infra/operator/kube.ts'
 import { Client } from '../../src/cli/client/client.ts'
@@ -164,4 +164,21 @@ test('a volume is replaced only once it holds no last copy', async () => {
   await runUntil()
   await expectData([1, 2, 3])
   expect(await ok('consume single --from start --until-end')).toBe(RECORDS)
+})
+
+test('a cluster is Ready only while it is healthy and its gateways serve', async () => {
+  const cluster = { metadata: { name: 'log' }, spec: {} } as Stratalog
+  const reason = async (unavailableReplicas = 0) => {
+    const live = new Map([
+      ['Deployment/log-gateway', { ...cluster, spec: {}, status: { unavailableReplicas } }],
+    ])
+    const health = await admin((client) => observeHealth(client, false))
+    return restingVerdict(cluster, live, [], health).reason
+  }
+  const patient = { timeout: 240_000 }
+  await expect.poll(reason, patient).toBe('Ready')
+  await expect.poll(() => reason(1), patient).toBe('Waiting')
+  await stop(3)
+  await expect.poll(reason, patient).toBe('Unhealthy')
+  await runUntil()
 })

@@ -71,3 +71,11 @@ test.each(['Kafka-{id}.example.com', '192.0.2.1'])(
     expect(subjectAltName).toContain(host.toLowerCase().replace('{id}', '3'))
   },
 )
+
+test('the certificate covers the short names of the Services', async () => {
+  const { ensure, read } = stage()
+  await ensure(true)
+  const leaf = new X509Certificate(await read('broker', 'broker.pem'))
+  const hosts = ['log', 'log.own', 'log.own.svc', 'log-2.log.own.svc', 'log-gateway.own']
+  expect(hosts.filter((host) => !leaf.checkHost(host))).toEqual([])
+})

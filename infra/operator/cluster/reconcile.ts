@@ -118,11 +118,12 @@ async function writeRest(writes: readonly Write[]): Promise<Verdict | null> {
   return writes.length > 0 ? { reason: 'Working', message: 'Applied the other objects' } : null
 }
 
-function restingVerdict(
+/** Judges a cluster that needs no step. Ready pods alone do not make it healthy. */
+export function restingVerdict(
   cluster: Stratalog,
   live: Live,
   members: Placed[],
-  { health }: Observed,
+  health: Observed['health'],
 ): Verdict {
   const problem = typeof health === 'string' ? health : health.problem
   if (problem !== undefined) return { reason: 'Unhealthy', message: problem }
@@ -194,7 +195,7 @@ export function clusterPass(context: Context, name: string): Pass {
     const decision = decide({ count, featureLevel }, observed)
     if (decision === null) {
       const verdict = rest ?? (await advanceCa(context, cluster, live, status))
-      return verdict ?? restingVerdict(cluster, live, members, observed)
+      return verdict ?? restingVerdict(cluster, live, members, observed.health)
     }
     if (typeof decision === 'string') return waiting(decision)
     const message = await take(decision, { kube, cluster, members, apply, admin })

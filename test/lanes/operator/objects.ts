@@ -155,8 +155,8 @@ await frame.run(async () => {
     succeeds(() => kube.list(STRATALOG)),
   )
   await keepText()
-  await shareFields()
   await growTemplate()
+  await shareFields()
   for (const how of ['--server-side=true', '--server-side=false']) await inherit(how)
   return {}
 })
