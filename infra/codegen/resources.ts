@@ -112,7 +112,10 @@ export function definitionOf(kind: keyof typeof SPECS | 'Stratalog', group = GRO
     },
   }
   const shortNames = [isCluster ? 'sl' : `sl${singular}`]
-  const names = { kind, singular, plural, shortNames, categories: ['streams'] }
+  // In kubectl, a singular hides other kinds' short names, such as `quota` for ResourceQuota. A
+  // category even hides their plurals. The kind and the plural of a definition cannot change.
+  const unique = kind === 'Quota' ? 'clientquota' : singular
+  const names = { kind, singular: unique, plural, shortNames, categories: ['stratalog-all'] }
   return {
     apiVersion: 'apiextensions.k8s.io/v1',
     kind: 'CustomResourceDefinition',

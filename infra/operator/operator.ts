@@ -92,6 +92,9 @@ function lead(unguarded: Api, settings: Settings, demandLead: () => void): void 
   }
   const rediscover = (): void => loops.wake('clusters', () => discover)
   rediscover()
+  // A namespace without resources may still have a binding to release.
+  for (const namespace of settings.namespaces)
+    wake({ ...BINDING, metadata: { namespace, name: '' } })
   for (const scope of scopes) {
     for (const type of [STRATALOG, ...typesOf(settings)]) {
       const pass = watchPass(new Kube(api, scope), type, type === STRATALOG ? rediscover : wake)

@@ -1,66 +1,14 @@
 // Runs the pass over resources against a real broker, for the orders of events that could cost
 // data or rights. The cluster `log` is that broker, and all others are unreachable.
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { Session } from '../../infra/operator/cluster/session.ts'
-import { core, Kube, secretText, type Settings } from '../../infra/operator/kube.ts'
-import { resourcesPass } from '../../infra/operator/resources/reconcile.ts'
+import { expect, test, vi } from 'vitest'
+import { core, secretText } from '../../infra/operator/kube.ts'
 import type { Reported } from '../../infra/operator/status.ts'
-import { API_VERSION as apiVersion } from '../../src/cli/apply/kinds.ts'
 import { DRIVERS } from '../../src/cli/apply/plan.ts'
-import { Client } from '../../src/cli/client/client.ts'
-import { resolveTarget } from '../../src/cli/profile.ts'
 import { resource, rule } from '../cli/apply/samples.ts'
-import { Stage } from '../cli/security/stage.ts'
-import { MemoryApi } from './memory-api.ts'
+import { api, create, DELETES, demandLead, inCluster, kube, named } from './namespace/rig.ts'
+import { pass, POLICY, settled, stage, useRig } from './namespace/rig.ts'
 
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
-const stage = new Stage()
-const api = new MemoryApi()
-const kube = new Kube(api, 'own')
-const demandLead = vi.fn<() => void>()
-const pass = resourcesPass({ kube, settings: { strimzi: '' } as Settings, demandLead })
-const POLICY = 'stratalog.io/deletion-policy'
-const DELETES = { annotations: { [POLICY]: 'Delete' } }
-let client: Client
-
-const inCluster = (name: string) => ({ labels: { 'stratalog.io/cluster': name } })
-const named = (kind: string, name: string) => ({ apiVersion, kind, metadata: { name } })
-const create = (kind: string, name: string, spec = {}, metadata = {}) =>
-  kube.save({
-    apiVersion,
-    kind,
-    spec,
-    metadata: { name, generation: 1, ...inCluster('log'), ...metadata },
-  })
-
-/** Returns the cluster's state after a pass, and proves that the next pass writes nothing. */
-async function settled(): Promise<string> {
-  await pass()
-  const { writes } = api
-  await pass()
-  expect(api.writes).toBe(writes)
-  return stage.ok('export')
-}
-
-beforeAll(async () => {
-  await stage.init()
-  await stage.start()
-  const target = await resolveTarget({ profile: stage.path('secure/admin/profile.yaml') })
-  client = await Client.connect(target.bootstrap, new AbortController().signal, target.security)
-  const down = () => Promise.reject(new Error('unreachable'))
-  vi.spyOn(console, 'log').mockReturnValue()
-  vi.spyOn(Session.prototype, 'use').mockImplementation((_, { metadata }, work) =>
-    metadata.name === 'log'
-      ? work({ client, target, http: down, user: 'admin', ca: 'ca' })
-      : down(),
-  )
-  await create('Stratalog', 'log')
-  await create('Stratalog', 'other')
-})
-afterAll(async () => {
-  client.close()
-  await stage.close()
-})
+useRig()
 
 test.each(
   Object.entries({

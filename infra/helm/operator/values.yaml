@@ -16,5 +16,7 @@ clusterDomain: cluster.local
 resources:
   requests: { cpu: 50m, memory: 192Mi }
   limits: { memory: 512Mi }
+# Adds to the fields of the "restricted" policy. Any ids work. Set it to null on OpenShift.
+podSecurityContext: { runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
 nodeSelector: {}
 tolerations: []

@@ -1,12 +1,16 @@
-// Gives each user a Secret of its own name, with the keys that Strimzi's have. The Secret exists
-// before the user does, so a password is never lost. A Secret of another owner is never changed.
+// Decides the Secret of each user, which has the user's name and the keys that Strimzi's have. It
+// writes nothing. A Secret of another owner is never changed, and nor is that of a revoked key.
 import { X509Certificate } from 'node:crypto'
-import { wantedBy } from '../../../src/cli/apply/items.ts'
+import type { CertificateUser } from '../../../src/cli/apply/items.ts'
 import type { SecretRef } from '../../../src/cli/apply/kinds.ts'
 import type { Sources } from '../../../src/cli/apply/model.ts'
-import { faultText, type Resource } from '../../../src/cli/apply/resource.ts'
+import type { Resource } from '../../../src/cli/apply/resource.ts'
+import { isIssuedBy } from '../../../src/cli/secure/ca-steps.ts'
 import { issue } from '../../../src/cli/secure/folder.ts'
+import { keyOf } from '../../../src/cli/secure/issued.ts'
 import { randomSecret } from '../../../src/cli/secure/private-files.ts'
+import { commandLine } from '../../../src/cli/shell.ts'
+import { userPrincipal } from '../../../src/security/identity.ts'
 import { authorityOf, isDue, LIFETIME, needSecret, SECRET } from '../cluster/keys.ts'
 import type { Connection } from '../cluster/session.ts'
 import type { Stratalog } from '../cluster/spec.ts'
@@ -19,26 +23,52 @@ import {
   type KubeObject,
 } from '../kube.ts'
 import type { Reported } from '../status.ts'
+import { keystoreOf } from './keystore.ts'
 
 const LOGIN_MODULE = 'org.apache.kafka.common.security.scram.ScramLoginModule'
 const METHODS = { 'scram-sha-512': 'password', tls: 'certificate', 'tls-external': 'external' }
+/** A user's Secret keeps all other keys. */
+const OWN_KEYS = /^(password|sasl\.jaas\.config|user\.(crt|key|p12|password))$/
 
 type User = Resource<'User' | 'KafkaUser'>
 
-/** The cluster that a user belongs to, and the names that already have a password there. */
+/** The cluster that a user belongs to. */
 export interface Home extends Pick<Connection, 'user' | 'ca'> {
   readonly kube: Kube
   readonly cluster: Stratalog
+  /** The users that have a password. */
   readonly existing: ReadonlySet<string>
+  /** The users whose password a resource has set. */
+  readonly managed: ReadonlySet<string>
+  /** The revoked principals and keys. */
+  readonly revoked: ReadonlySet<string>
+  /** The objects that a restore may still bring back. */
+  readonly missing: ReadonlySet<string>
+  readonly certificateUser: CertificateUser
+}
+
+/** What a resource needs. */
+export interface Provision {
+  readonly resource: Resource
+  /** The user's Secret as it should be. */
+  readonly secret?: KubeObject
+  /** Whether `secret` must be written, which must come before any change of the user. */
+  readonly isUnsaved?: boolean
+  /** Why the credential is left as it is. The user's rights are applied all the same. */
+  readonly problem?: string
+  /** Replaces the message of a ready resource. */
+  readonly note?: string
 }
 
 /** A resource reads the Secrets of its namespace, and never the operator's files or variables. */
-export const sourcesOf = (kube: Kube): Sources => ({
+export const sourcesOf = (kube: Kube, planned?: ReadonlyMap<string, Provision>): Sources => ({
   text: () => Promise.reject(new Error('a resource in Kubernetes cannot name a file')),
   newPassword: (user) => Promise.reject(new Error(`The user ${user} has just been deleted`)),
-  async secret({ secretKeyRef }) {
+  async secret({ secretKeyRef }, { origin }) {
     if (secretKeyRef === undefined) throw new Error('in Kubernetes, use secretKeyRef')
-    return secretText(await needSecret(kube, secretKeyRef.name), secretKeyRef.key)
+    const { name, key } = secretKeyRef
+    const own = planned?.get(origin.owner)?.secret
+    return secretText(own?.metadata.name === name ? own : await needSecret(kube, name), key)
   },
 })
 
@@ -74,95 +104,136 @@ function withPassword(resource: User): User {
   return { ...resource, spec: { ...resource.spec, authentication } }
 }
 
-async function certificateFiles(home: Home, resource: User, secret: KubeObject | null) {
+function leafOf(secret: KubeObject | null): X509Certificate | null {
+  const text = secretText(secret, 'user.crt')
+  try {
+    return text === '' ? null : new X509Certificate(text)
+  } catch (cause) {
+    throw new Error(`user.crt of the Secret ${secret?.metadata.name} is no certificate`, { cause })
+  }
+}
+
+async function clientCaOf({ kube, cluster }: Home) {
+  const ca = await authorityOf(kube, cluster, 'client-ca')
+  if (ca !== null) return ca
+  throw new Error(`A certificate needs the Secret ${cluster.metadata.name}-authority`)
+}
+
+async function certificateData(home: Home, resource: User, secret: KubeObject | null) {
   const { user, lifetime } = loginOf(resource)
   const { validityDays, renewalDays } = lifetime
   if (renewalDays >= validityDays) throw new Error('renewalDays must be less than validityDays')
-  const ca = await authorityOf(home.kube, home.cluster, 'client-ca')
-  if (ca === null)
-    throw new Error(`A certificate needs the Secret ${home.cluster.metadata.name}-authority`)
+  const ca = await clientCaOf(home)
   const old = { cert: secretText(secret, 'user.crt'), key: secretText(secret, 'user.key') }
-  const leaf = old.cert && old.key ? new X509Certificate(old.cert) : null
+  const leaf = old.key ? leafOf(secret) : null
   const issuer = new X509Certificate(ca.cert)
   const isValid = leaf?.toLegacyObject().subject.CN === user && leaf.verify(issuer.publicKey)
-  const { cert, key } =
-    isValid && !isDue(leaf, issuer, renewalDays)
-      ? old
-      : await issue({ commonName: user, hosts: [] }, ca, validityDays)
-  return { 'user.crt': cert, 'user.key': key }
+  const isKept = isValid && !isDue(leaf, issuer, renewalDays)
+  const pair = isKept ? old : await issue({ commonName: user, hosts: [] }, ca, validityDays)
+  // A renewal keeps the password, which applications often read only at their start.
+  const stored = secretText(secret, 'user.password')
+  const password = stored || randomSecret()
+  let store: Buffer = Buffer.from(secret?.data?.['user.p12'] ?? '', 'base64')
+  if (!isKept || stored === '' || !store.includes(leaf.raw))
+    store = await keystoreOf(pair, { alias: user, password })
+  const texts = { 'user.crt': pair.cert, 'user.key': pair.key, 'user.password': password }
+  return { ...secretData(texts), 'user.p12': store.toString('base64') }
 }
 
 const jaasOf = (user: string, password: string): string =>
   `${LOGIN_MODULE} required username=${JSON.stringify(user)} password=${JSON.stringify(password)};`
 
-/** Whether a Secret was made for this user. One from a backup has lost its owner's uid. */
-function belongsTo(secret: KubeObject, object: Reported, user: string): boolean {
-  const { ownerReferences: owners = [] } = secret.metadata
-  const isRestored =
-    owners.every(({ kind, name }) => kind === object.kind && name === object.metadata.name) &&
-    secretText(secret, 'sasl.jaas.config') === jaasOf(user, secretText(secret, 'password'))
-  return isRestored || isOwnedBy(secret, object)
-}
-
-async function passwordFiles({ kube }: Home, resource: User, secret: KubeObject | null) {
+async function passwordData({ kube }: Home, resource: User, secret: KubeObject | null) {
   const { user, password: ref } = loginOf(resource)
   const password = ref
     ? await sourcesOf(kube).secret(ref, resource)
     : secretText(secret, 'password') || randomSecret()
-  return { password, 'sasl.jaas.config': jaasOf(user, password) }
+  return secretData({ password, 'sasl.jaas.config': jaasOf(user, password) })
 }
 
-/** The brokers keep the login of a resource with a mistake, so its Secret must keep it too. */
-async function refuseMistakes(kube: Kube, resource: User, password: string): Promise<void> {
-  const sources = { ...sourcesOf(kube), secret: () => Promise.resolve(password) }
-  const unnamed = { ...resource, origin: { owner: '', locate: () => '' } }
-  const { faults } = await wantedBy([unnamed], sources, (name) => Promise.resolve(name))
-  if (faults.length > 0) throw new Error(faults.map(faultText).join('; '))
+/** Whether a Secret has this user's login. One from a backup has lost its owner's uid. */
+async function hasLogin(home: Home, secret: KubeObject, user: string): Promise<boolean> {
+  const leaf = leafOf(secret)
+  if (leaf === null)
+    return secretText(secret, 'sasl.jaas.config') === jaasOf(user, secretText(secret, 'password'))
+  const isNamed = leaf.toLegacyObject().subject.CN === user
+  return isNamed && isIssuedBy(String(leaf), (await clientCaOf(home)).cert)
 }
 
-/** Returns the resource to apply, and the name of its Secret. Throws if it can have none. */
-export async function provide(
-  home: Home,
-  object: Reported,
-  resource: User,
-): Promise<{ readonly resource: User; readonly secret?: string }> {
-  const { user, method, password, extra } = loginOf(resource)
+async function belongsTo(home: Home, secret: KubeObject, object: Reported, user: string) {
+  const { ownerReferences: owners = [] } = secret.metadata
+  const isFree = owners.every(
+    (one) => one.kind === object.kind && one.name === object.metadata.name,
+  )
+  return isOwnedBy(secret, object) || (isFree && (await hasLogin(home, secret, user)))
+}
+
+/** Returns why a user may get no certificate. A new key would undo the revocation of the old. */
+async function revocationOf(home: Home, user: string, secret: KubeObject | null) {
+  const subject = userPrincipal(await home.certificateUser(user))
+  const remedy = commandLine('stratalog', 'user', 'admit', subject)
+  if (home.revoked.has(subject)) return `${subject} is revoked until you run: ${remedy}`
+  const leaf = leafOf(secret)
+  if (leaf === null || !home.revoked.has(keyOf(leaf))) return null
+  return `Its key is revoked; delete the Secret ${secret?.metadata.name} to get a new one`
+}
+
+async function secretOf(home: Home, object: Reported, resource: User, old: KubeObject | null) {
+  const { method, extra } = loginOf(resource)
+  const data = {
+    ...Object.fromEntries(Object.entries(old?.data ?? {}).filter(([key]) => !OWN_KEYS.test(key))),
+    ...(await (method === 'password' ? passwordData : certificateData)(home, resource, old)),
+    ...secretData({ 'ca.crt': home.ca }),
+  }
+  const { labels, annotations } = old?.metadata ?? {}
+  const isOwned = old !== null && isOwnedBy(old, object)
+  const metadata = {
+    ...(old?.metadata ?? { name: object.metadata.name }),
+    ...(!isOwned && { ownerReferences: [referenceTo(object)] }),
+    labels: { ...labels, ...extra.labels },
+    annotations: { ...annotations, ...extra.annotations },
+  }
+  const has = (wanted: object = {}, present: KubeObject['data'] = {}): boolean =>
+    Object.entries(wanted).every(([key, value]) => present[key] === value)
+  const isSame =
+    has(data, old?.data) && has(extra.labels, labels) && has(extra.annotations, annotations)
+  return { secret: { ...old, ...SECRET, metadata, data }, isUnsaved: !isOwned || !isSame }
+}
+
+/** Throws if the resource must change nothing. */
+export async function provide(home: Home, object: Reported, resource: User): Promise<Provision> {
+  const { user, method, password } = loginOf(resource)
   const { name } = object.metadata
   if (user === home.user || user === 'gateway')
     throw new Error(`The user ${user} belongs to the cluster itself; choose another name`)
   if (resource.kind === 'User' && resource.spec.revoked) return { resource }
   if (method === 'external' || password?.secretKeyRef?.name === name) return { resource }
   const secret = await home.kube.get(SECRET, name)
-  const isGenerated = method === 'password' && password === undefined
-  if (isGenerated && secret !== null && !belongsTo(secret, object, user)) {
-    if (home.existing.has(user)) return { resource }
-    throw new Error(`The Secret ${name} is not this user's; give the password as a secretKeyRef`)
-  }
+  const isForeign = secret !== null && !(await belongsTo(home, secret, object, user))
+  if (password !== undefined)
+    return { resource, ...(!isForeign && (await secretOf(home, object, resource, secret))) }
+
+  const isPassword = method === 'password'
+  const hasPassword = home.existing.has(user)
   // An exported user keeps the password that its clients have.
-  const wasGenerated = secret !== null || object.status?.['secret'] !== undefined
-  if (isGenerated && !wasGenerated && home.existing.has(user)) return { resource }
-  const result = { resource: isGenerated ? withPassword(resource) : resource, secret: name }
-  if (secret !== null && !isOwnedBy(secret, object)) {
-    if (method === 'password') return isGenerated ? result : { resource }
-    // A former user's Secret may go. Any other may hold the only copy of a key.
-    const isOfUser = secretText(secret, 'user.crt') !== ''
-    const advice = isOfUser ? 'delete it to get a certificate' : 'give the resource another name'
-    throw new Error(`The Secret ${name} has another owner; ${advice}`)
+  const isManaged = home.managed.has(user) || object.status?.['secret'] !== undefined
+  if (isPassword && hasPassword && !isManaged && (secret === null || isForeign))
+    return { resource, note: 'In sync; it keeps its earlier password, and so has no Secret' }
+  const hold = (problem: string): Provision => {
+    // A password must neither be made without a Secret, nor deleted without a certificate.
+    if (isPassword !== hasPassword) throw new Error(problem)
+    return { resource, problem }
   }
-  const filesOf = method === 'password' ? passwordFiles : certificateFiles
-  const data = secretData({ ...(await filesOf(home, resource, secret)), 'ca.crt': home.ca })
-  const { labels, annotations } = secret?.metadata ?? {}
-  const has = (wanted: object = {}, present: KubeObject['data'] = {}): boolean =>
-    Object.entries(wanted).every(([key, value]) => present[key] === value)
-  if (has(data, secret?.data) && has(extra.labels, labels) && has(extra.annotations, annotations))
-    return result
-  const metadata = {
-    ...(secret?.metadata ?? { name, ownerReferences: [referenceTo(object)] }),
-    labels: { ...labels, ...extra.labels },
-    annotations: { ...annotations, ...extra.annotations },
-  }
-  const next = { ...SECRET, metadata, data }
-  await refuseMistakes(home.kube, resource, secretText(next, 'password'))
-  await home.kube.save(next)
-  return result
+  if (isForeign && isPassword)
+    return hold(`The Secret ${name} is not this user's; give the password as a secretKeyRef`)
+  // A former user's Secret may go. Any other may hold the only copy of a key.
+  if (isForeign && secretText(secret, 'user.crt') === '')
+    throw new Error(`The Secret ${name} has another owner; give the resource another name`)
+  if (isForeign) return hold(`The Secret ${name} has another owner; delete it to get a certificate`)
+  if (secret === null && home.missing.has(`Secret/${name}`))
+    return hold(`The Secret ${name} is missing; restore it, or see the status of the Stratalog`)
+  const revocation = isPassword ? null : await revocationOf(home, user, secret)
+  if (revocation !== null) return hold(revocation)
+  const planned = await secretOf(home, object, resource, secret)
+  return { resource: isPassword ? withPassword(resource) : resource, ...planned }
 }

@@ -18,12 +18,8 @@ spec:
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        seccompProfile: { type: RuntimeDefault }
+      {{- $restricted := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") }}
+      securityContext: {{ .Values.podSecurityContext | default dict | mergeOverwrite $restricted | toJson }}
       containers:
         - name: operator
           image: {{ required "Set image to the image that you built from infra/operator/Dockerfile." .Values.image | quote }}

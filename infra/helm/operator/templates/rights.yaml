@@ -1,5 +1,18 @@
 {{- $prefix := printf "stratalog-operator:%s:%s" .Release.Namespace .Release.Name }}
 {{- $kinds := list "topics" "tables" "users" "roles" "acls" "quotas" "groups" "schemas" "links" }}
+{{- $finalizers := print $prefix ":finalizers" }}
+
+{{- /* The rules for removing finalizers. Takes the root, the kinds and the name of their binding. */}}
+{{- define "operator.finalizers" }}
+  - { apiGroups: [stratalog.io], resources: [stratalogs, {{ index . 1 | join ", " }}], verbs: [list, watch] }
+  - { apiGroups: [stratalog.io], resources: [topics, tables, schemas, links], verbs: [patch] }
+  {{- if (first .).Values.strimzi }}
+  - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics, kafkausers], verbs: [list, watch] }
+  - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics], verbs: [patch] }
+  {{- end }}
+  - { apiGroups: [''], resources: [namespaces], verbs: [get] }
+  - { apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], resourceNames: [{{ last . | quote }}], verbs: [get, patch] }
+{{- end }}
 
 {{- /* Takes the root, a name and a namespace. Ends with the head of the role, whose rules follow. */}}
 {{- define "operator.grant" }}
@@ -27,16 +40,14 @@ metadata: { name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namesp
 {{- range .Values.namespaces | default (list "") }}
 {{- include "operator.grant" (list $ $prefix .) }}
 rules:
-  - { apiGroups: [stratalog.io], resources: [stratalogs, {{ join ", " $kinds }}], verbs: [list, watch] }
+  {{- include "operator.finalizers" (list $ $kinds $finalizers) }}
   - { apiGroups: [stratalog.io], resources: [stratalogs], verbs: [get] }
   - { apiGroups: [stratalog.io], resources: [stratalogs/status, {{ join "/status, " $kinds }}/status], verbs: [patch] }
-  # For the finalizer of a resource that deletes its data.
-  - { apiGroups: [stratalog.io], resources: [topics, tables, schemas, links], verbs: [patch] }
   {{- if $.Values.strimzi }}
-  - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics, kafkausers], verbs: [list, watch] }
-  - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics, kafkatopics/status, kafkausers/status], verbs: [patch] }
+  - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics/status, kafkausers/status], verbs: [patch] }
   {{- end }}
-  - { apiGroups: [''], resources: [secrets], verbs: [get, create, update] }
+  # It deletes none. OpenShift asks for that right when a restored Secret gets its owner back.
+  - { apiGroups: [''], resources: [secrets], verbs: [get, create, update, delete] }
   - { apiGroups: [''], resources: [pods], verbs: [list, delete] }
   - { apiGroups: [''], resources: [pods/eviction, events], verbs: [create] }
   - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch, delete] }
@@ -45,6 +56,25 @@ rules:
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: *manage }
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: *manage }
   - { apiGroups: [monitoring.coreos.com], resources: [podmonitors, prometheusrules], verbs: *manage }
+{{- end }}
+
+{{- if .Values.namespaces }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: { name: {{ quote $finalizers }} }
+rules:
+  {{- include "operator.finalizers" (list . $kinds $finalizers) }}
+{{- end }}
+{{- range .Values.namespaces }}
+---
+# A deleted namespace loses its Role at once. The operator holds this binding until it is done there.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: { name: {{ quote $finalizers }}, namespace: {{ quote . }} }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ quote $finalizers }} }
+subjects:
+  - { kind: ServiceAccount, name: {{ quote $.Release.Name }}, namespace: {{ quote $.Release.Namespace }} }
 {{- end }}
 
 {{- include "operator.grant" (list . (print $prefix ":election") .Release.Namespace) }}

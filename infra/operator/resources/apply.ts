@@ -1,0 +1,235 @@
+// Applies the resources of one cluster, with the code of `apply`. A resource with a fault changes
+// nothing, not even its Secret, and does not hold up the others.
+//
+// The ledger remembers what a deleted resource had, so rights are revoked without a finalizer. Data
+// is deleted only while its resource is still there to say so, and only that needs one.
+import { certificateUsers } from '../../../src/cli/apply/drivers/users.ts'
+import { API_VERSION, GROUP } from '../../../src/cli/apply/kinds.ts'
+import { readClaims } from '../../../src/cli/apply/ledger.ts'
+import { keyOf, type Claim } from '../../../src/cli/apply/model.ts'
+import { carryOut, DRIVERS, labelOf, makePlan } from '../../../src/cli/apply/plan.ts'
+import type { Options, Plan } from '../../../src/cli/apply/plan.ts'
+import { faultText, isAnnotated, isPaused, resourceOf } from '../../../src/cli/apply/resource.ts'
+import type { Fault } from '../../../src/cli/apply/resource.ts'
+import { revokedSubjects } from '../../../src/cli/client/access.ts'
+import type { Connection } from '../cluster/session.ts'
+import type { Context, Stratalog } from '../cluster/spec.ts'
+import { isBrief } from '../kube.ts'
+import { announce, failure, report, type Reported, type Verdict } from '../status.ts'
+import { provide, sourcesOf, type Home, type Provision } from './credentials.ts'
+import { isDeleted, setFinalizer } from './finalizers.ts'
+import { isolatedDriver, ItemsError } from './isolation.ts'
+import { claimantOf, Missing } from './missing.ts'
+
+/** The resources of a namespace, the oldest first, and the kinds that could be listed. */
+export interface Listing {
+  readonly objects: readonly Reported[]
+  readonly kinds: readonly string[]
+  readonly homeOf: (object: Reported) => Stratalog | undefined
+}
+
+/** Whether a resource has one of Stratalog's kinds. */
+export const isOurs = ({ apiVersion }: Reported): boolean => apiVersion === API_VERSION
+
+/** Whether a resource's deletion deletes its data. */
+export const deletesData = ({ kind, metadata }: Reported): boolean =>
+  /Topic|Table|Schema|Link/.test(kind) &&
+  isAnnotated(metadata, `${GROUP}/deletion-policy`, 'delete') &&
+  !isPaused(metadata)
+
+const isDoomed = (object: Reported): boolean => isDeleted(object) && deletesData(object)
+const nameOf = ({ kind, metadata }: Reported): string => `${kind}/${metadata.name}`
+const ownerOf = (object: Reported): string => `the resource ${nameOf(object)}`
+const textOf = (fault: Fault): string =>
+  faultText({ ...fault, origin: { ...fault.origin, locate: () => '' } })
+
+/** Returns the name of a resource's data. The ledger may have that of an earlier resource. */
+function dataOf({ spec, metadata }: Reported): unknown {
+  const { topicName, tableName, subject, linkName } = (spec ?? {}) as Record<string, unknown>
+  return topicName ?? tableName ?? subject ?? linkName ?? metadata.name
+}
+
+/** Returns the deleted resources whose data another one names, even a faulty or paused one. */
+function handedOver(objects: readonly Reported[]): Reported[] {
+  const idOf = (one: Reported): string =>
+    JSON.stringify([/Topic|Table/.test(one.kind) ? 'Topic' : one.kind, dataOf(one)])
+  const named = new Set(objects.filter((one) => !isDeleted(one)).map(idOf))
+  return objects.filter((one) => isDoomed(one) && named.has(idOf(one)))
+}
+
+/** One run, and its results. The maps have owners as keys, and '' for the deleted resources. */
+export class Application {
+  /** Whether a fault may soon pass by itself. */
+  isUnsettled = false
+  readonly #context: Context
+  readonly #cluster: Stratalog
+  readonly #listing: Listing
+  readonly #provided = new Map<string, Provision>()
+  readonly #faults = new Map<string, Set<string>>()
+  readonly #warnings = new Map<string, Set<string>>()
+  readonly #changes = new Map<string, Set<string>>()
+  /** The keys of the undeclared items that cannot be read or deleted. */
+  readonly #stuck = new Set<string>()
+
+  constructor(context: Context, cluster: Stratalog, listing: Listing) {
+    this.#context = context
+    this.#cluster = cluster
+    this.#listing = listing
+  }
+
+  /** Throws if the cluster as a whole fails. */
+  async run(connection: Connection): Promise<void> {
+    const { kube, demandLead } = this.#context
+    const { client } = connection
+    const cluster = this.#cluster
+    const own = this.#listing.objects.filter((one) => this.#listing.homeOf(one) === cluster)
+    const claims = await readClaims(client)
+    const missing = new Missing(cluster, (await client.metadata([])).clusterId, claims)
+    await missing.see(kube, own)
+    const isManaged = (one: Claim): boolean => one.type === 'user' && one.isOwn && !!claimantOf(one)
+    const home: Home = {
+      ...{ ...connection, kube, cluster, missing: missing.names },
+      existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
+      managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
+      revoked: new Set(await revokedSubjects(client)),
+      certificateUser: certificateUsers(client),
+    }
+    for (const object of own.filter((one) => !isDeleted(one))) {
+      const owner = ownerOf(object)
+      await this.#prepare(home, object).catch((error: unknown) => this.#fail(owner, error))
+      const provided = isPaused(object.metadata) ? undefined : this.#provided.get(owner)
+      // This user needs no Secret from a backup.
+      if (object.kind.endsWith('User') && provided && !provided.secret && !provided.problem)
+        missing.names.delete(`Secret/${object.metadata.name}`)
+    }
+    await missing.record(kube)
+
+    const options = this.#optionsOf(own, missing)
+    const guarded = { ...connection, demandLead, driverOf: isolatedDriver }
+    // Each attempt that fails leaves out at least one more resource or item.
+    for (let isDone = false; !isDone;) {
+      isDone = await this.#attempt(guarded, options).catch((error: unknown) => this.#exclude(error))
+    }
+    await missing.see(kube, own)
+    await missing.record(kube)
+    const failed = joined(this.#faults, '')
+    await (failed ? announce(kube, cluster, failure(failed)) : this.#tell(cluster, '', 'Deleted'))
+  }
+
+  /** Writes the finalizer and the status of a resource. */
+  async reportOn(object: Reported): Promise<void> {
+    const { kube } = this.#context
+    const owner = ownerOf(object)
+    const { secret, isUnsaved, problem, note = 'In sync' } = this.#provided.get(owner) ?? {}
+    const failed = joined(this.#faults, owner) || problem
+    if (isDeleted(object) && !failed) return setFinalizer(kube, object, false)
+    await setFinalizer(kube, object, deletesData(object))
+    let verdict: Verdict = { reason: 'Ready', message: joined(this.#warnings, owner) || note }
+    if (failed) verdict = failure(failed)
+    else if (isPaused(object.metadata)) verdict = { reason: 'Paused', message: 'It is paused' }
+    else await this.#tell(object, owner, 'Applied')
+    await report(kube, object, verdict, {
+      // Strimzi's definitions would drop the field, and it would then be written again and again.
+      cluster: isOurs(object) ? this.#cluster.metadata.name : undefined,
+      secret: isUnsaved ? undefined : secret?.metadata.name,
+    })
+  }
+
+  async #tell(object: Reported, owner: string, reason: string): Promise<void> {
+    const message = joined(this.#changes, owner)
+    if (message) await announce(this.#context.kube, object, { reason, message })
+  }
+
+  #fail(owner: string, error: unknown): void {
+    this.isUnsettled ||= isBrief(error)
+    add(this.#faults, owner, failure(error).message)
+  }
+
+  async #prepare(home: Home, object: Reported): Promise<void> {
+    const owner = ownerOf(object)
+    const resource = resourceOf(object, { owner, locate: () => owner }) ?? []
+    if (Array.isArray(resource)) throw new Error(resource.map(textOf).join('; '))
+    const isUser = resource.kind === 'User' || resource.kind === 'KafkaUser'
+    const isDue = isUser && !isPaused(object.metadata)
+    this.#provided.set(owner, isDue ? await provide(home, object, resource) : { resource })
+  }
+
+  #optionsOf(own: readonly Reported[], missing: Missing): Options {
+    const { objects, kinds, homeOf } = this.#listing
+    const near = objects.filter((one) => (homeOf(one) ?? this.#cluster) === this.#cluster)
+    // A mistake in a resource or in its label must not look like its deletion.
+    const homeless = near.filter((one) => homeOf(one) === undefined)
+    const undecided = new Set([...missing.names, ...[...handedOver(near), ...homeless].map(nameOf)])
+    const doomed = new Map(own.filter(isDoomed).map((one) => [ownerOf(one), dataOf(one)]))
+    return {
+      covers: (claim) =>
+        kinds.includes(claimantOf(claim).replace(/\/.*/, '')) &&
+        !undecided.has(claimantOf(claim)) &&
+        !this.#faults.has(claim.owner) &&
+        !this.#stuck.has(keyOf(claim)),
+      owns: ({ type, name, owner }) =>
+        DRIVERS[type].holdsData !== true || doomed.get(owner) === name,
+      prunes: true,
+      acceptsLoss: false,
+      sources: sourcesOf(this.#context.kube, this.#provided),
+    }
+  }
+
+  /** Returns false if a Secret was refused. Its user's password would be lost, so nothing is done. */
+  async #attempt(connection: Connection, options: Options): Promise<boolean> {
+    const { kube } = this.#context
+    const sound = [...this.#provided].filter(([owner]) => !this.#faults.has(owner))
+    const resources = sound.map(([, { resource }]) => resource)
+    const plan = await makePlan(connection, resources, options)
+    const refused = new Set(plan.faults.map(({ origin }) => origin.owner))
+    for (const [owner, one] of sound) {
+      if (!one.secret || !one.isUnsaved || refused.has(owner)) continue
+      await kube.save(one.secret).then(
+        () => this.#provided.set(owner, { ...one, isUnsaved: false }),
+        (error: unknown) => this.#fail(owner, error),
+      )
+    }
+    if (sound.some(([owner]) => this.#faults.has(owner))) return false
+    this.#note(plan, await carryOut(connection, plan, options))
+    for (const [{ type, name }, why] of plan.kept)
+      if (type === 'login')
+        await announce(kube, this.#cluster, failure(`${name} has no resource; ${why}`))
+    return true
+  }
+
+  #note({ faults, warnings, changes }: Plan, refusals: readonly Fault[]): void {
+    for (const fault of [...faults, ...refusals]) this.#blame(fault.origin.owner, textOf(fault))
+    for (const fault of warnings) add(this.#warnings, fault.origin.owner, textOf(fault))
+    for (const one of changes) {
+      const text = `${one.item ? 'set' : 'deleted'} ${labelOf(one)}`
+      add(this.#changes, one.resource?.origin.owner ?? '', text)
+    }
+  }
+
+  /** The fault of a deletion has no owner, and begins with its item's label. */
+  #blame(owner: string, text: string): void {
+    this.#fail(owner, text)
+    for (const one of owner === '' ? this.#listing.objects.filter(isDoomed) : []) {
+      const type = /Topic|Table/.test(one.kind) ? 'topic' : one.kind.toLowerCase()
+      if (text.startsWith(`${type} ${String(dataOf(one))}: `)) this.#fail(ownerOf(one), text)
+    }
+  }
+
+  #exclude(error: unknown): false {
+    if (!(error instanceof ItemsError)) throw error
+    const count = this.#faults.size + this.#stuck.size
+    for (const [item, text] of error.culprits) {
+      if (item.resource === undefined) this.#stuck.add(keyOf(item))
+      this.#blame(item.resource?.origin.owner ?? '', text)
+    }
+    if (this.#faults.size + this.#stuck.size === count) throw error
+    return false
+  }
+}
+
+function add(texts: Map<string, Set<string>>, owner: string, text: string): void {
+  texts.set(owner, (texts.get(owner) ?? new Set<string>()).add(text))
+}
+
+const joined = (texts: ReadonlyMap<string, Set<string>>, owner: string): string =>
+  [...(texts.get(owner) ?? [])].join('; ')

@@ -1,0 +1,121 @@
+// The Secrets of users: their keys, their owners, and revocations.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { expect, test } from 'vitest'
+import { needSecret } from '../../../infra/operator/cluster/keys.ts'
+import { secretData, secretText } from '../../../infra/operator/kube.ts'
+import { rule } from '../../cli/apply/samples.ts'
+import { create, get, kube, logsIn, named, pass, settled, stage, useRig, verdict } from './rig.ts'
+
+useRig()
+
+const TLS = { authentication: { type: 'tls' } }
+/** Makes a certificate of one year due. */
+const RENEWS = { authentication: { type: 'tls', validityDays: 800, renewalDays: 400 } }
+const grants = (topic: string) => ({
+  authorization: { type: 'simple', acls: [rule(topic, 'Read')] },
+})
+const text = async (name: string, key: string) => secretText(await get('Secret', name), key)
+
+/** Runs a tool on the files of a Secret. */
+async function inspect(name: string, line: string): Promise<string> {
+  for (const [key, value] of Object.entries((await needSecret(kube, name)).data ?? {}))
+    stage.write(key, Buffer.from(value, 'base64'))
+  const [tool = '', ...words] = line.split(' ')
+  return execFileSync(tool, words, { cwd: stage.folder, encoding: 'utf8' })
+}
+
+test('user.p12 follows the certificate, and its password and foreign keys stay', async () => {
+  const check = async (): Promise<Readonly<Record<string, string>>> => {
+    await settled()
+    const pem = await inspect(
+      'app',
+      'openssl pkcs12 -in user.p12 -passin file:user.password -noenc',
+    )
+    for (const key of ['user.crt', 'user.key']) expect(pem).toContain(await text('app', key))
+    return (await needSecret(kube, 'app')).data ?? {}
+  }
+  await create('KafkaUser', 'app', TLS)
+  expect(
+    Object.keys(await check())
+      .sort()
+      .join(),
+  ).toBe('ca.crt,user.crt,user.key,user.p12,user.password')
+  // The last release wrote no keystore.
+  const data = { 'user.p12': null, 'user.password': null, theirs: 'eA==' }
+  await kube.patch(named('Secret', 'app'), { data })
+  const cert = btoa(await text('app', 'user.crt'))
+  const upgraded = await check()
+  expect(upgraded['user.crt']).toBe(cert)
+  await kube.patch(named('KafkaUser', 'app'), { spec: RENEWS })
+  const renewed = await check()
+  expect(renewed['user.crt']).not.toBe(cert)
+  expect(renewed).toMatchObject({ 'user.password': upgraded['user.password'], theirs: 'eA==' })
+})
+
+test.skipIf(spawnSync('keytool').error)('Java signs with the key of user.p12', async () => {
+  await create('KafkaUser', 'java', TLS)
+  await settled()
+  const line = 'keytool -certreq -alias java -keystore user.p12 -storepass:file user.password'
+  expect(await inspect('java', line)).toContain('CERTIFICATE REQUEST')
+})
+
+test.each(['new', 'moved'])('a %s user who is made anew gets a Secret again', async (name) => {
+  if (name === 'moved') {
+    await stage.ok('user create moved')
+    const login = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
+    const jaas = `${login} username="moved" password="earlier";`
+    const data = secretData({ password: 'earlier', 'sasl.jaas.config': jaas })
+    await kube.save({ ...named('Secret', name), data })
+  }
+  const user = await create('User', name)
+  await settled()
+  for (const object of [user, named('Secret', name)]) await kube.delete(object)
+  await create('User', name)
+  await settled()
+  expect(await logsIn(name)).toBe(true)
+})
+
+test('a revoked user gets no renewal and no certificate until it is admitted', async () => {
+  await create('KafkaUser', 'barred', TLS)
+  await settled()
+  const before = await get('Secret', 'barred')
+  await stage.ok('user revoke barred')
+  await kube.patch(named('KafkaUser', 'barred'), { spec: RENEWS })
+  await settled()
+  expect(await get('Secret', 'barred')).toEqual(before)
+  expect(await verdict('KafkaUser', 'barred')).toMatch(/^Failed: .*user admit User:barred/)
+  await kube.delete(named('Secret', 'barred'))
+  await settled()
+  expect(await get('Secret', 'barred')).toBeNull()
+  await stage.ok('user admit User:barred')
+  await settled()
+  expect(await text('barred', 'user.crt')).toContain('CERTIFICATE')
+})
+
+test('a revoked key is reported and stays until its Secret is deleted', async () => {
+  await create('KafkaUser', 'leaked', { ...TLS, ...grants('payroll') })
+  await settled()
+  stage.write('leaked.crt', await text('leaked', 'user.crt'))
+  await stage.ok('secure revoke ~/leaked.crt --profile ~/secure/admin/profile.yaml')
+  await kube.patch(named('KafkaUser', 'leaked'), { spec: { ...RENEWS, ...grants('menu') } })
+  expect(await settled()).not.toContain('payroll')
+  expect(await text('leaked', 'user.crt')).toBe(stage.read('leaked.crt'))
+  expect(await verdict('KafkaUser', 'leaked')).toMatch(/^Failed: Its key is revoked/)
+  await kube.delete(named('Secret', 'leaked'))
+  await settled()
+  expect(await verdict('KafkaUser', 'leaked')).toBe('Ready: In sync')
+})
+
+test("a resource gets neither another user's name nor a copy of its Secret", async () => {
+  await create('KafkaUser', 'holder', { ...TLS, ...grants('a') })
+  await pass()
+  const { data = {} } = await needSecret(kube, 'holder')
+  const copy = await kube.save({ ...named('Secret', 'copy'), data })
+  await create('KafkaUser', 'copy', TLS)
+  await create('User', 'twin', { userName: 'holder', authentication: 'certificate' })
+  await settled()
+  expect(await get('Secret', 'copy')).toEqual(copy)
+  expect(await verdict('KafkaUser', 'copy')).toMatch(/^Failed/)
+  expect(await get('Secret', 'twin')).toBeNull()
+  expect(await verdict('KafkaUser', 'holder')).toBe('Ready: In sync')
+})
