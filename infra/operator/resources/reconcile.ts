@@ -38,7 +38,10 @@ async function forEach<T>(all: readonly T[], work: (one: T) => Promise<void>): P
   if (errors.length > 0) throw errors[0]
 }
 
-async function listAll({ kube, settings }: Context): Promise<Listing & { clusters: Stratalog[] }> {
+async function listAll({
+  kube,
+  settings,
+}: Context): Promise<Listing & { clusters: Stratalog[]; holdsCluster: boolean }> {
   const types = typesOf(settings)
   const lists = await Promise.all(types.map((type) => kube.list<Reported>(type).catch(orAbsent)))
   // These come last, so a resource that has gone with its namespace never counts as deleted.
@@ -48,6 +51,7 @@ async function listAll({ kube, settings }: Context): Promise<Listing & { cluster
   const ageOf = ({ metadata }: Reported): number => Date.parse(metadata.creationTimestamp ?? '')
   return {
     clusters,
+    holdsCluster: all.some(isHeld) || clusters.some(({ spec }) => spec.deletionPolicy === 'Delete'),
     objects: lists.flatMap((list) => list ?? []).sort((a, b) => ageOf(a) - ageOf(b)),
     kinds: types.filter((_, at) => lists[at] !== null).map(({ kind }) => kind),
     homeOf(object) {
@@ -79,14 +83,16 @@ export function resourcesPass(context: Context): Pass {
   const { kube } = context
   const sessions = new Map<string, Session>()
   return async () => {
-    const { clusters, ...listing } = await listAll(context)
+    const { clusters, holdsCluster, ...listing } = await listAll(context)
     for (const [name, session] of sessions) {
       if (clusters.some(({ metadata }) => metadata.name === name)) continue
       session.close()
       sessions.delete(name)
     }
     const homes = Map.groupBy(listing.objects, listing.homeOf)
-    const holds = listing.objects.some((x) => isHeld(x) || (deletesData(x) && listing.homeOf(x)))
+    const holds =
+      holdsCluster ||
+      listing.objects.some((x) => isHeld(x) || (deletesData(x) && listing.homeOf(x)))
     await holdRights(context, holds)
     let waitMs = clusters.length > 0 || holds ? RESYNC_MS : null
     await forEach(clusters, async (cluster) => {
