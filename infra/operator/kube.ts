@@ -181,10 +181,10 @@ export class Kube {
   }
 
   /** Fails if the object has changed since it was read. */
-  async patch(object: KubeObject, fields: object, metadata: object = {}): Promise<void> {
+  async patch(object: KubeObject, fields: object, metadata: object = {}): Promise<KubeObject> {
     const { name, resourceVersion } = object.metadata
     const body = { ...fields, metadata: { ...metadata, resourceVersion } }
-    await this.api.request('PATCH', this.path(object, name), body)
+    return (await this.api.request('PATCH', this.path(object, name), body)) as KubeObject
   }
 
   /** Never deletes a newer object with the same name. */

@@ -5,6 +5,7 @@ import { GROUP } from '../../src/cli/apply/kinds.ts'
 import { STRATALOG, type Context } from './cluster/spec.ts'
 import type { KubeObject } from './kube.ts'
 import type { Pass } from './loops.ts'
+import { holdRights } from './resources/finalizers.ts'
 import { announce, failure } from './status.ts'
 
 const OPERATOR = `${GROUP}/operator`
@@ -15,7 +16,8 @@ const holderOf = ({ metadata }: KubeObject) => metadata.annotations?.[OPERATOR]
 const ageOf = ({ metadata }: KubeObject): number => Date.parse(metadata.creationTimestamp ?? '')
 
 /** Returns a pass that runs `pass` only while the namespace belongs to this installation. */
-export function withTenure({ kube, settings }: Context, pass: Pass): Pass {
+export function withTenure(context: Context, pass: Pass): Pass {
+  const { kube, settings } = context
   const self = `${settings.namespace}/${settings.name}`
   let remindMs = 0
   return async () => {
@@ -27,6 +29,7 @@ export function withTenure({ kube, settings }: Context, pass: Pass): Pass {
         await kube.patch(cluster, {}, { annotations: { [OPERATOR]: self } })
       return pass()
     }
+    await holdRights(context, false)
     if (Date.now() >= remindMs) {
       const message =
         `The operator ${self} leaves this namespace to ${holderOf(held)}. To hand it over, run ` +

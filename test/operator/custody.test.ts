@@ -47,7 +47,7 @@ async function running(spec: object = {}) {
   for (const id of [1, 2, 3])
     await kube.save({ ...CLAIM, metadata: owned(`data-log-${id}`), spec: {}, status: {} })
   const members = (await own.members()).map((one) => ({ ...one, state: 'ready' as const }))
-  await keepCustody(kube, cluster, set, members)
+  await keepCustody(own.context, cluster, set, members)
   return { ...own, set }
 }
 

@@ -5,19 +5,17 @@
 // Kubernetes would delete a restored claim whose owner's uid is gone.
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
 import { core, isOwnedBy, orAbsent, orNone, type Kube, type KubeObject } from '../kube.ts'
+import { holdRights, isHeld, setFinalizer } from '../resources/finalizers.ts'
 import { creatorOf } from './keys.ts'
 import { hasStarted, observeMembers, STARTED, type Placed } from './members.ts'
 import { listObjects, setOf } from './objects.ts'
 import { countOf, secretsOf, STRATALOG, type Context, type Stratalog } from './spec.ts'
 
-const FINALIZER = `${GROUP}/delete-volumes`
 /** The value of `spec.restore` that the brokers have had. It stays in the spec afterwards. */
 const RESTORED = `${GROUP}/restore-number`
 
 const isRestoring = ({ spec, metadata }: Stratalog): boolean =>
   (spec.restore ?? 0) > Number(metadata.annotations?.[RESTORED] ?? 0)
-const otherFinalizers = ({ metadata }: KubeObject): string[] =>
-  metadata.finalizers?.filter((one) => one !== FINALIZER) ?? []
 
 /** Whether this resource, or the one that it is a copy of, has had brokers. */
 export const hasPast = ({ metadata, spec, status }: Stratalog): boolean =>
@@ -25,19 +23,21 @@ export const hasPast = ({ metadata, spec, status }: Stratalog): boolean =>
 
 /** Marks the resource and the claims that are in use, and follows the deletion policy. */
 export async function keepCustody(
-  kube: Kube,
+  context: Context,
   cluster: Stratalog,
   set: KubeObject | undefined,
   members: readonly Placed[],
 ): Promise<void> {
+  const { kube } = context
   // A resource that has failed to adopt a cluster must not take its volumes along.
   if (hasStarted(cluster) || (set && isOwnedBy(set, cluster))) {
     const deletes = cluster.spec.deletionPolicy === 'Delete'
-    const finalizers = [...otherFinalizers(cluster), ...(deletes ? [FINALIZER] : [])]
-    const { uid, finalizers: present = [] } = cluster.metadata
+    const { uid } = cluster.metadata
     const annotations = { [STARTED]: uid, [RESTORED]: cluster.spec.restore?.toString() }
-    if (!hasStarted(cluster) || isRestoring(cluster) || finalizers.length !== present.length)
-      await kube.patch(cluster, {}, { annotations, finalizers })
+    if (deletes && !isHeld(cluster)) await holdRights(context, true)
+    const isMarked = hasStarted(cluster) && !isRestoring(cluster)
+    const marked = isMarked ? cluster : await kube.patch(cluster, {}, { annotations })
+    await setFinalizer(kube, marked, deletes)
   }
   for (const { claim, state } of members) {
     if (claim === undefined) continue
@@ -83,7 +83,7 @@ export async function demandClaims(
 export async function release(context: Context, cluster: Stratalog): Promise<void> {
   const { kube } = context
   const { finalizers = [] } = cluster.metadata
-  if (!finalizers.includes(FINALIZER)) return
+  if (!isHeld(cluster)) return
   const deleteClaims = async (): Promise<void> => {
     const set = setOf(await listObjects(context, cluster), cluster)
     // With --cascade=orphan the brokers go on.
@@ -93,5 +93,5 @@ export async function release(context: Context, cluster: Stratalog): Promise<voi
   }
   if (cluster.spec.deletionPolicy === 'Delete' && hasStarted(cluster))
     await deleteClaims().catch(orNone)
-  await kube.patch(cluster, {}, { finalizers: otherFinalizers(cluster) }).catch(orAbsent)
+  await setFinalizer(kube, cluster, false)
 }

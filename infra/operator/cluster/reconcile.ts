@@ -8,6 +8,7 @@ import { check } from '../../../src/cli/client/retry.ts'
 import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
 import { isBrief, type Kube } from '../kube.ts'
 import type { Pass } from '../loops.ts'
+import { missingText } from '../resources/missing.ts'
 import { failure, report, type Verdict } from '../status.ts'
 import { holdLevel, observeHealth, raiseLevel } from './brokers.ts'
 import { advanceCa } from './ca.ts'
@@ -136,6 +137,7 @@ export function restingVerdict(
     'All brokers are up to date',
     size && Math.max(...requests) > bytesOf(size) && `volumes cannot shrink to ${size}`,
     risk && `node drains wait: ${risk}`,
+    missingText(cluster),
   ]
   return { reason: 'Ready', message: notes.filter(Boolean).join('; ') }
 }
@@ -151,13 +153,13 @@ export function clusterPass(context: Context, name: string): Pass {
     cluster: Stratalog,
     status: Record<string, string | number>,
   ): Promise<Verdict> {
-    const { featureLevel, allowDowntime = false } = cluster.spec
+    const { featureLevel, restore, allowDowntime = false } = cluster.spec
     const count = countOf(cluster)
     const live = await listObjects(context, cluster)
     const set = setOf(live, cluster)
     const members = await observeMembers(kube, cluster, set)
     status['brokers'] = `${members.filter(({ state }) => state === 'ready').length}/${count}`
-    await keepCustody(kube, cluster, set, members)
+    await keepCustody(context, cluster, set, members)
     if (isPaused(cluster.metadata)) return { reason: 'Paused', message: 'It is paused' }
     if (count < BROKERS_MIN) throw new Error(`Set spec.brokers.count to ${BROKERS_MIN} or more`)
     checkContinuity(live, cluster)
@@ -185,7 +187,8 @@ export function clusterPass(context: Context, name: string): Pass {
       members,
       isApplied,
       isSeen: set?.status?.observedGeneration === set?.metadata.generation,
-      spread: (cluster.status?.['spread'] as number | undefined) ?? null,
+      // A restore leaves one broker as the leader of all partitions.
+      spread: (cluster.status?.['spread'] as number | undefined) ?? (restore ? 1 : null),
       health: await admin((client) => observeHealth(client, allowDowntime)).catch(
         (error: unknown) => failure(error).message,
       ),

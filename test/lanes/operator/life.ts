@@ -339,6 +339,9 @@ async function adopt(): Promise<void> {
   assert.deepEqual(await records(), before)
   ok('the records outlive the resource, and a Helm release continues with them')
 
+  const tiered = '--config=remote.storage.enable=true --config=tier.upload.max.lag.ms=1000'
+  await admin(`topic create archived --partitions 1 ${tiered}`)
+  await shell('echo kept | stratalog produce archived --profile stratalog-admin/profile.yaml')
   await admin('topic create adopted --partitions 6')
   const load = await startLoad('adopted')
   await declare(values)
@@ -354,6 +357,15 @@ async function adopt(): Promise<void> {
   await deleteCluster()
   await eventually('the end of the claims', async () => assert.equal(await claims(), ''))
   ok('it replaces a volume on request, and deletes all only if the resource says so')
+}
+
+async function restoreBucket(): Promise<void> {
+  await declare({})
+  await awaitVerdict(CLUSTER, /lacks the claims.*spec.restore/)
+  await change(CLUSTER, { restore: 1 })
+  await settle('')
+  assert.equal(await admin('consume archived --from=start --until-end'), 'kept')
+  assert.equal((await holdersOf('archived')).length, 3)
 }
 
 await frame.run(async () => {
@@ -413,5 +425,6 @@ await frame.run(async () => {
   }
   if (isFull) await scene('a backup comes back in the worst order', restoreBackup)
   if (isFull) await adopt()
+  if (isFull) await scene('spec.restore brings the cluster back from its bucket', restoreBucket)
   return counts
 })

@@ -5,7 +5,7 @@
 #
 # `--full` starts from the operator and the brokers of the last release. It adds their upgrades,
 # growth, shrinking, a node's drain, a lost volume, a second operator, a backup of the namespace,
-# the deletion of the resource and the adoption of a Helm release.
+# the deletion of the resource, the adoption of a Helm release and a restore from the bucket.
 # `--topics N` also measures the operator with that many resources.
 #
 # LANE_STRIMZI may name a clone of Strimzi, to use its definitions and apply its examples.
