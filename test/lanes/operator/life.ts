@@ -36,6 +36,7 @@ const VALUES = {
     envFrom,
     settings: {
       'cache.bytes': 67108864,
+      'tier.snapshot.interval.ms': 10_000,
       'broker.session.timeout.ms': 10_000,
       'offsets.topic.num.partitions': 3,
     },
@@ -339,9 +340,6 @@ async function adopt(): Promise<void> {
   assert.deepEqual(await records(), before)
   ok('the records outlive the resource, and a Helm release continues with them')
 
-  const tiered = '--config=remote.storage.enable=true --config=tier.upload.max.lag.ms=1000'
-  await admin(`topic create archived --partitions 1 ${tiered}`)
-  await shell('echo kept | stratalog produce archived --profile stratalog-admin/profile.yaml')
   await admin('topic create adopted --partitions 6')
   const load = await startLoad('adopted')
   await declare(values)
@@ -357,6 +355,12 @@ async function adopt(): Promise<void> {
   await deleteCluster()
   await eventually('the end of the claims', async () => assert.equal(await claims(), ''))
   ok('it replaces a volume on request, and deletes all only if the resource says so')
+}
+
+async function fillBucket(): Promise<void> {
+  const tiered = '--config=remote.storage.enable=true --config=tier.upload.max.lag.ms=1000'
+  await admin(`topic create archived --partitions 1 ${tiered}`)
+  await shell('echo kept | stratalog produce archived --profile stratalog-admin/profile.yaml')
 }
 
 async function restoreBucket(): Promise<void> {
@@ -392,9 +396,9 @@ await frame.run(async () => {
   })
   await apply(resource('Topic', 'orders', { partitions: 6 }))
   await awaitVerdict('topics/orders')
+  if (isFull) await fillBucket()
   const load = await startLoad('orders')
-  if (isFull)
-    await scene('a new operator takes over the objects, and adds the short names', upgradeOperator)
+  if (isFull) await scene('a new operator takes over, and adds the short names', upgradeOperator)
   if (!isSkipped('users')) {
     await resources.applyResources()
     await resources.refuseMistakes()

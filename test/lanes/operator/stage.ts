@@ -21,7 +21,7 @@ export const ACCOUNT = 'system:serviceaccount:streams:operator'
 export const CLUSTER = 'stratalogs/stratalog'
 export const STRIMZI = process.env['LANE_STRIMZI']
 export const isFull = process.argv.includes('--full')
-export const frame = new Brokers(isFull ? 100 : 16)
+export const frame = new Brokers(isFull ? 88 : 16)
 export const { directory } = frame
 
 export const shell = (script: string): Promise<string> =>
