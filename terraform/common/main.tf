@@ -40,7 +40,7 @@ locals {
   managed_settings = [
     "node.id", "broker.id", "broker.rack", "host.label", "data.dir", "log.dir", "log.dirs", "store.url",
     "cluster.peers", "cluster.join", "listeners", "advertised.listeners", "http.listen", "internal.listen",
-    "internal.advertised", "sasl.initial.credentials.file", "http.tls.enable", "delete.topic.enable",
+    "internal.advertised", "sasl.initial.credentials.file", "http.tls.enable", "delete.topic.enable", "cluster.restore",
   ]
 
   chosen_settings = {
@@ -71,6 +71,7 @@ locals {
       broker.id <= 3
       ? { "cluster.peers" = join(",", [for peer, address in local.founders : "${peer}@${address}"]) }
       : { "cluster.join" = join(",", values(local.founders)) },
+      broker.id == 1 && var.cluster.restore > 0 ? { "cluster.restore" = var.cluster.restore } : {},
       length(var.cluster.mirrors) == 0 ? {} : { "store.mirrors" = join(",", [for name, url in var.cluster.mirrors : "${name}=${url}"]) },
       var.cluster.tls_secret_id == null ? {} : { "ssl.keystore.location" = "public.pem" },
     )

@@ -17,6 +17,7 @@ variable "cluster" {
     topics          = map(object({ partitions = number, config = map(string) }))
     tls_secret_id   = string
     tls_ca_pem      = string
+    restore         = number
     confirm_destroy = string
   })
 }

@@ -13,6 +13,9 @@ mirrors: []
 # Required. The Secret with the folder broker-1 of `stratalog secure init`.
 secret: ''
 
+# Restores the bucket's cluster if all volumes are blank: 1 for its first restore, 2 for the second.
+restore: 0
+
 clusterDomain: cluster.local
 
 brokers:

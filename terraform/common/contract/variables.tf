@@ -255,6 +255,18 @@ variable "tags" {
   nullable    = false
 }
 
+variable "restore" {
+  description = "Restores the bucket's cluster if all disks are blank: 1 for its first restore, 2 for the second."
+  type        = number
+  default     = 0
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[0-9]{1,4}$", var.restore))
+    error_message = "Set restore to the number of this restore, such as 1 for the cluster's first."
+  }
+}
+
 variable "confirm_destroy" {
   description = "Set this to \"delete all data of NAME\" and apply it before `terraform destroy`."
   type        = string
@@ -282,6 +294,7 @@ locals {
     topics          = var.topics
     tls_secret_id   = var.tls_secret_id
     tls_ca_pem      = var.tls_ca_pem
+    restore         = var.restore
     confirm_destroy = var.confirm_destroy
   }
 }

@@ -53,6 +53,10 @@ can_decrypt() {
     --data-dir /var/lib/stratalog/data </dev/null >/dev/null
 }
 
+is_running() {
+  [ /etc/stratalog -ef "$REVISIONS/$1" ] && [ /opt/stratalog/current -ef "$RELEASE" ] && systemctl is-active --quiet stratalog
+}
+
 # Replaces the running revision with $1.
 roll() {
   local fallback
@@ -65,7 +69,8 @@ roll() {
     retry 10 cli cluster maintenance-check "$BROKER_ID" || fail "Revision $1 waits until this broker can stop safely."
   fi
   echo "Starting revision $1."
-  start_revision "$1"
+  # A restore can take longer than one run of this script, and a restart would set it back.
+  is_running "$1" || start_revision "$1"
   if ! await_ready; then
     if [ -n "$fallback" ] && [ "$fallback" != "$1" ]; then
       remember failed "$1"

@@ -105,6 +105,9 @@ spec:
           args:
             - --config=/etc/stratalog/stratalog.yaml
             {{- include "stratalog.mirrors" . | nindent 12 }}
+            {{- if .Values.restore }}
+            - --set=cluster.restore={{ int .Values.restore }}
+            {{- end }}
             {{- if $external.enabled }}
             - --set=listener.security.protocol.map=SASL_SSL:SASL_SSL,SSL:SSL,EXTERNAL:{{ $external.protocol }}
             {{- if eq $external.protocol "SSL" }}

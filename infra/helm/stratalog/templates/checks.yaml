@@ -27,7 +27,7 @@
   {{- fail "Set brokers.storage.size to 5Gi or more. The journal and the block cache alone take 2 GiB." }}
 {{- end }}
 {{- range $name, $_ := $brokers.settings }}
-  {{- if regexMatch `^((node|broker)\.id|data\.dir|log\.dirs?|store\.url|cluster\.(peers|join)|(http|internal)\.(listen|advertised))$` $name }}
+  {{- if regexMatch `^((node|broker)\.id|data\.dir|log\.dirs?|store\.url|cluster\.(peers|join|restore)|(http|internal)\.(listen|advertised))$` $name }}
     {{- fail (printf "Remove %s from brokers.settings. The chart sets it." $name) }}
   {{- end }}
   {{- if regexMatch `\.(password|secret|keys?|jaas\.config)$` $name }}
