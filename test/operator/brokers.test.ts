@@ -176,9 +176,9 @@ test('a cluster is Ready only while it is healthy and its gateways serve', async
     return restingVerdict(cluster, live, [], health).reason
   }
   const patient = { timeout: 240_000 }
-  await expect.poll(reason, patient).toBe('Ready')
+  await expect.poll(() => reason(), patient).toBe('Ready')
   await expect.poll(() => reason(1), patient).toBe('Waiting')
   await stop(3)
-  await expect.poll(reason, patient).toBe('Unhealthy')
+  await expect.poll(() => reason(), patient).toBe('Unhealthy')
   await runUntil()
 })
