@@ -4,6 +4,9 @@ import { COMPILE_CACHE, REUSED_MEMORY, THROUGHPUT_FLAGS } from './test/node-flag
 import { projectFiles } from './test/projects.ts'
 import { Totals } from './test/totals.ts'
 
+/** Short files share a process, which loads the source once. A search is faster in a fresh one. */
+const isShared = (project: string): boolean => /simulation|unit/.test(project)
+
 export default defineConfig({
   test: {
     maxWorkers: 2,
@@ -13,9 +16,7 @@ export default defineConfig({
       test: {
         name,
         include,
-        // Short files share a process, which then loads the source only once. A long search runs
-        // faster in a fresh one.
-        isolate: !/simulation|unit/.test(name),
+        isolate: !isShared(name),
         pool: 'forks',
         // KafkaJS sets negative timeouts.
         execArgv: [
@@ -23,7 +24,7 @@ export default defineConfig({
           ...(name === 'quick-smoke' ? ['--disable-warning=TimeoutNegativeWarning'] : []),
         ],
         env: { ...COMPILE_CACHE, ...(/search|simulation|unit/.test(name) && REUSED_MEMORY) },
-        setupFiles: ['test/equal-bytes.ts'],
+        setupFiles: ['test/equal-bytes.ts', ...(isShared(name) ? ['test/lazy-code.ts'] : [])],
         testTimeout: 120_000,
         hookTimeout: 60_000,
         // The default of one second is too short for a busy machine.
