@@ -12,7 +12,7 @@ import {
   type ClusterSecurity,
   type Policy,
 } from '../../src/security/gateway-policy.ts'
-import { principalName, type Identity } from '../../src/security/identity.ts'
+import { certificatesOf, principalName, type Identity } from '../../src/security/identity.ts'
 import type { QuotaKind } from '../../src/security/quota/quota.ts'
 import { forbidden, quotaExceeded, unauthenticated } from '../problems.ts'
 import { attemptOf, hasRight, isInScope, phraseOf, type Need } from './needs.ts'
@@ -46,7 +46,11 @@ export function refusalOf(principal: Principal, policy: Policy, wallMs: number):
     return 'the denied roles have changed'
   if (stamp !== null) return policy.hasStamp(stamp) ? null : 'its password or token has ended'
   if (policy.isRevoked(user)) return 'its user is revoked'
-  if (certificateKey && policy.isRevoked(certificateKey)) return 'its certificate is revoked'
+  if (
+    certificateKey &&
+    (policy.isRevoked(certificateKey) || policy.isRevoked(certificatesOf(user)))
+  )
+    return 'its certificate is revoked'
   return issuer !== undefined && policy.reserved.includes(user) ? RESERVED_NAME : null
 }
 

@@ -22,6 +22,9 @@ export interface Identity {
 /** Precedes the SHA-256 of a certificate's public key, in hexadecimal, where it is revoked. */
 export const KEY_PREFIX = 'Key:'
 
+/** Returns the subject that stands for all certificates of `User:NAME`, where they are revoked. */
+export const certificatesOf = (principal: string): string => `Certificate${principal.slice(4)}`
+
 /** The principal of clients on a listener without authentication. */
 export const ANONYMOUS = 'User:ANONYMOUS'
 

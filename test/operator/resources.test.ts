@@ -173,7 +173,8 @@ test('a user keeps its rights through mistakes, and loses them with a move', asy
 test('a deleted user is revoked, although a file once declared it', async () => {
   const spec = { acls: [rule('inherited', 'Read')] }
   await stage.ok('apply - --secrets ~/secrets', { input: [resource('User', 'heir', spec)] })
-  const user = await create('User', 'heir', spec)
+  const annotations = { 'stratalog.io/take-from': 'a pipe' }
+  const user = await create('User', 'heir', spec, { annotations })
   await settled()
   await kube.delete(user)
   expect(await settled()).not.toMatch(/heir|inherited/)

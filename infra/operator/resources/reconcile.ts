@@ -150,7 +150,9 @@ async function applyAll(
   const options: Options = {
     covers: ({ owner }) =>
       !undecided.has(owner) && kinds.includes(/^the resource (\w+)\//.exec(owner)?.[1] ?? ''),
+    isSibling: ({ owner }) => owner.startsWith('the resource '),
     owns: ({ type, name, owner }) => DRIVERS[type].holdsData !== true || doomed.get(owner) === name,
+    prevails: true,
     prunes: true,
     acceptsLoss: false,
     sources: sourcesOf(kube),
@@ -170,6 +172,8 @@ async function applyAll(
   }
   for (const [{ type, name }, why] of plan.kept)
     if (type === 'login') await announce(kube, cluster, failure(`${name} has no resource; ${why}`))
+  for (const [one, why] of plan.excess)
+    await announce(kube, cluster, failure(`${labelOf(one)} has no resource; ${why}`))
   // A deletion has no resource, so its fault has no owner.
   if (!faultsOf.has('')) await tell(cluster, '', 'Deleted')
   else await announce(kube, cluster, failure(textOf(faultsOf.get('') ?? [])))

@@ -13,7 +13,7 @@ import { httpAccess } from '../../config/security/http.ts'
 import type { AccessChange, AccessResult } from '../../ports/admin/security.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import { Operation } from '../../security/acl/acl.ts'
-import { KEY_PREFIX } from '../../security/identity.ts'
+import { certificatesOf } from '../../security/identity.ts'
 import {
   credentialOf,
   saltingProblem,
@@ -206,7 +206,8 @@ export class UserAdmin {
     const { access, authentication, controller, image, settings } = this.#actor
     const { principal, certificateKey } = access.identity
     const { action, subject } = change
-    if (action === 'revoke' && (subject === principal || subject === certificateKey)) {
+    const own = certificateKey ? [certificateKey, certificatesOf(principal)] : []
+    if (action === 'revoke' && [principal, ...own].includes(subject)) {
       const text = 'You cannot revoke yourself. Log in as another administrator.'
       throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
     }
@@ -217,7 +218,7 @@ export class UserAdmin {
       throw new KafkaError(ErrorCode.SECURITY_DISABLED, text)
     }
     const isUnknown =
-      action === 'revoke' && !subject.startsWith(KEY_PREFIX) && !isNamed(image(), subject)
+      action === 'revoke' && subject.startsWith('User:') && !isNamed(image(), subject)
     const work = controller.alterAccess(change, authentication.credentialRules())
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])

@@ -20,7 +20,7 @@ import {
   type PolicyDocument,
   type UserCredentials,
 } from '../../security/gateway-policy.ts'
-import { anonymousIdentity, principalName } from '../../security/identity.ts'
+import { anonymousIdentity, certificatesOf, principalName } from '../../security/identity.ts'
 import type { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import type { Authenticator } from '../../security/sasl/authenticator.ts'
 import { certificateIdentity } from '../../security/tls/certificate-identity.ts'
@@ -137,7 +137,8 @@ class HttpSecurity implements BrokerSecurity {
     const identity = certificateIdentity(der, this.#mapper, from, this.#deps.crypto)
     if (typeof identity === 'string') return null
     const { principal, mechanism, certificateKey, expiresAtMs } = identity
-    if (![principal, certificateKey].some((subject) => this.#policy.isRevoked(subject))) {
+    const subjects = [principal, certificateKey, certificatesOf(principal)]
+    if (!subjects.some((subject) => this.#policy.isRevoked(subject))) {
       const event = { identity, action: 'Authenticate', resource: null, detail: certificateKey }
       this.#deps.audit.record({ ...event, outcome: 'allowed' })
     }

@@ -8,7 +8,7 @@ import { isRevoked, revocationOf } from '../../cluster/security/revoked.ts'
 import { hasExpired } from '../../cluster/security/tokens.ts'
 import type { Reach } from '../../ports/admin/security.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { principalName, type Identity } from '../../security/identity.ts'
+import { certificatesOf, principalName, type Identity } from '../../security/identity.ts'
 import type { CertificateTerms } from '../../security/tls/subject.ts'
 
 const REACH_MS = 2000
@@ -62,6 +62,7 @@ export class Sessions {
     if (isRevoked(security, principal)) return USER_REVOKED
     if (certificateKey === undefined) return null
     if (isRevoked(security, certificateKey)) return 'the certificate is revoked; issue a new one'
+    if (isRevoked(security, certificatesOf(principal))) return "the user's certificates are revoked"
     return this.#clock.wallMs() < expiresAtMs ? null : 'the certificate has expired; renew it'
   }
 

@@ -1,11 +1,13 @@
 // Decides the changes from the wanted items, the cluster's state and the ledger. It does no I/O.
 //
 // An item that no resource declares is deleted in three cases, and never while a paused resource
-// names it or a different resource of another owner claims it:
-//   1. It is an ACL or a member, and a resource gives that list in full.
+// names it or a claim outside the run holds it:
+//   1. A resource gives its list in full.
 //   2. It was a part of a resource that still exists, such as a user's quota or password.
-//   3. The run prunes, and one of its owners created this very item.
+//   3. The run prunes, and owns it. Unless it is access, the owner must have created this very item.
 import { commandLine } from '../shell.ts'
+import { NO_CERTIFICATES } from './drivers/logins.ts'
+import { isDeny, listsOf } from './drivers/rights.ts'
 import type { Wanted } from './items.ts'
 import {
   keyOf,
@@ -15,19 +17,23 @@ import {
   type Claim,
   type Edit,
   type Item,
+  type Named,
   type State,
 } from './model.ts'
-import type { Resource } from './resource.ts'
+import { parentOf, takeFrom, type Ownership } from './owners.ts'
+import { clusterOf, type Resource } from './resource.ts'
 
 /** The types that a plan shows in full, so their deletion can be undone. */
-export const RULES: ReadonlySet<string> = new Set(['acl', 'member', 'quota'])
+const RULES: ReadonlySet<string> = new Set(['acl', 'member', 'quota'])
+/** The types that decide what a client may do. */
+export const ACCESS: ReadonlySet<string> = new Set([...RULES, 'user', 'login', 'list'])
 
 /** The rules of one run. */
-export interface Policy {
-  /** Whether the run has all resources of a claim's owner. */
-  readonly covers: (claim: Claim) => boolean
+export interface Policy extends Ownership {
   readonly prunes: boolean
-  /** Decides what a prune may delete. By default, that is what the owner has created. */
+  /** The owner of the claims that have no resource. By default they keep theirs. */
+  readonly heir?: string | undefined
+  /** Decides what a prune may delete. By default, that is access and what the owner has created. */
   readonly owns?: (claim: Claim) => boolean
 }
 
@@ -42,6 +48,7 @@ export interface Observed {
    * topic with records may be someone else's.
    */
   readonly unwritten: ReadonlySet<string>
+  readonly superUsers: ReadonlySet<string>
 }
 
 /** The result of `diff`. */
@@ -51,11 +58,12 @@ export interface Difference {
   readonly claims: readonly Claim[]
   /** The items that have left the files and stay in the cluster, each with the reason. */
   readonly kept: readonly (readonly [State, string])[]
+  /** The access that no resource declares and that stays, each with the reason. */
+  readonly excess: Difference['kept']
 }
 
-/** Names a resource. A move from Strimzi's kind to Stratalog's keeps the name. */
-export const parentOf = ({ kind, metadata }: Resource): string =>
-  `${kind.replace('Kafka', '')}/${metadata.name}`
+/** The items and lists of the usable resources, and the keys of the paused ones' items. */
+type Declared = Pick<Wanted, 'items' | 'lists'> & { readonly paused: ReadonlySet<string> }
 
 /** The order of these lists has no meaning. */
 const comparable = (field: string, value?: string): string | undefined =>
@@ -77,28 +85,35 @@ function editsOf({ fields, defaults = {} }: Item, state: State | undefined): Edi
   })
 }
 
-/** Whether a claim is for this very item. A half-written user has an id that no claim knows. */
-const isFor = (claim: Claim, { id, hasSecret }: State): boolean =>
-  claim.id === id || (claim.fingerprint === UNFINISHED && hasSecret === false)
+/** Whether a login must lose its certificates, because its user has moved to another method. */
+function leavesCertificate(
+  item: Item,
+  own: readonly Claim[],
+  observed: Observed,
+  granted: ReadonlySet<string | undefined>,
+): boolean {
+  const { type, name, method } = item
+  const isRefused = observed.states.get(keyOf(item))?.fields[NO_CERTIFICATES.field] !== undefined
+  if (type !== 'login' || method === 'certificate' || isRefused) return false
+  if (own.length > 0) return own.some((claim) => claim.method === 'certificate')
+  // No method is recorded yet, and these rights were not for a password.
+  const hasPassword = observed.states.has(keyOf({ type: 'user', name }))
+  return method === 'password' && !hasPassword && granted.has(`User:${name}`)
+}
 
-/** Compares what is wanted with what is observed. */
-export function diff(
-  resources: readonly Resource[],
-  wanted: Pick<Wanted, 'items' | 'lists' | 'passwordless'> & {
-    readonly paused: ReadonlySet<string>
-  },
+function diffDeclared(
+  items: readonly Item[],
   observed: Observed,
   policy: Policy,
-): Difference {
-  const ledger = Map.groupBy(observed.claims, keyOf)
+): Pick<Difference, 'changes' | 'claims'> {
+  const ledger = Map.groupBy(observed.claims.filter(policy.covers), keyOf)
+  const granted = new Set([...observed.states.values()].map(({ list }) => list))
   const changes = new Map<string, Change>()
-  const claims: Claim[] = []
-  const kept: [State, string][] = []
-  for (const item of wanted.items) {
-    const { type, name, resource } = item
+  const claims = items.map((item): Claim => {
+    const { type, name, resource, method } = item
     const key = keyOf(item)
     const state = observed.states.get(key)
-    const own = (ledger.get(key) ?? []).filter(policy.covers)
+    const own = ledger.get(key) ?? []
     const fingerprint = observed.fingerprints.get(key)
     const edits = editsOf(item, state)
     const isRecorded = own.some((x) => x.fingerprint === fingerprint && x.id === state?.id)
@@ -108,54 +123,122 @@ export function diff(
     const isHalfMade = wasCut && state?.hasSecret === false
     if (item.secret === undefined ? isHalfMade : !hasSecret)
       edits.push({ field: SECRET_FIELD, to: '(hidden)' })
+    if (leavesCertificate(item, own, observed, granted)) edits.push(NO_CERTIFICATES)
     // A group or a quota exists only through its fields.
     const isNew = state === undefined && (edits.length > 0 || !/group|quota/.test(type))
     if (isNew || edits.length > 0) changes.set(key, { type, name, item, state, resource, edits })
     const fits = type === 'topic' ? observed.unwritten.has(key) : edits.every(isSecret)
     const presumed = fits ? state?.id : undefined
-    // A user is only its password. With that of the files it is theirs again.
-    const isReset = type === 'user' && (item.secret !== undefined || isHalfMade)
-    const wasOwn = own.some(({ isOwn, id = presumed }) => isOwn && (isReset || id === state?.id))
-    const isOwn = isNew || wasOwn
-    const [owner, parent] = [resource.origin.owner, parentOf(resource)]
-    claims.push({ type, name, owner, parent, isOwn, id: state?.id, fingerprint })
-  }
+    // A user is its name, whoever has set its password.
+    const wasOwn = own.some(
+      ({ isOwn, id = presumed }) => isOwn && (type === 'user' || id === state?.id),
+    )
+    const { origin, metadata } = resource
+    const place = {
+      parent: parentOf(resource),
+      cluster: clusterOf(metadata),
+      namespace: metadata.namespace,
+    }
+    const facts = { isOwn: isNew || wasOwn, id: state?.id, fingerprint, method }
+    return { type, name, owner: origin.owner, ...place, ...facts }
+  })
+  return { changes: [...changes.values()], claims }
+}
 
+/** The fate of an item that no resource declares. */
+interface Fate {
+  readonly change?: Change
+  readonly claims?: readonly Claim[]
+  /** The reason why it stays. */
+  readonly why?: string
+  readonly isExcess?: boolean
+}
+
+interface Situation extends Declared, Policy, Pick<Observed, 'superUsers'> {
+  readonly parents: ReadonlyMap<string, Resource>
+  /** The keys of the lists of the declared users' rights, complete or not. */
+  readonly users: ReadonlySet<string>
+}
+
+/** Whether an item lets a client do something. */
+export const isGrant = (state: Named): boolean =>
+  /^(acl|member|user|login)$/.test(state.type) && !isDeny(state)
+
+/** Returns null if the login has certificates that its deletion would end. */
+function fateOfLogin({ name, fields }: State, named: readonly Claim[]): Fate | null {
+  const methods = named.map(({ method }) => method)
+  if ('revoked' in fields) return {}
+  if (methods.includes('certificate')) return NO_CERTIFICATES.field in fields ? {} : null
+  const remedy = commandLine('stratalog', 'user', 'revoke', name)
+  return methods.includes('external')
+    ? { why: `its provider's token works until you run: ${remedy}` }
+    : {}
+}
+
+function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
+  const { type, name } = state
+  const named = all.filter(run.covers)
+  const settled = type === 'login' ? fateOfLogin(state, named) : null
+  if (type === 'list' || settled) return settled ?? {}
+  const covered = named.filter(({ id }) => type === 'user' || id === state.id)
+  // An export adopts the administrator, who must outlive it.
+  const isAccess = ACCESS.has(type) && !(type === 'user' && run.superUsers.has(name))
+  const claims = covered.filter((claim) => run.owns?.(claim) ?? (isAccess || claim.isOwn))
+  const parts = covered.filter(({ isOwn }) => (type === 'user' ? isOwn : isAccess))
+  const lists = listsOf(state)
+  const resource = [
+    ...lists.map((list) => run.lists.get(list)),
+    ...parts.map(({ parent }) => run.parents.get(parent)),
+  ].find(Boolean)
+  const other = all.find((claim) => !run.covers(claim))
+  if (run.paused.has(keyOf(state)) || (other && run.isSibling?.(other)))
+    return claims.length > 0 ? { claims, why: 'a resource outside this run declares it' } : {}
+  if (other) {
+    const isExcess = isGrant(state) && (claims.length > 0 || run.lists.has(lists[0]))
+    const why = `${other.owner} declares it; remove it there, or ${takeFrom(other)}`
+    return isExcess || claims.length > 0 ? { claims, why, isExcess } : {}
+  }
+  if (resource !== undefined || (run.prunes && claims.length > 0)) {
+    const edits = type === 'login' ? [NO_CERTIFICATES] : []
+    const keepsAccess = type === 'user' && run.lists.has(keyOf(state))
+    const isAdopted = !resource && type !== 'login' && !claims.some(({ isOwn }) => isOwn)
+    return { change: { type, name, state, resource, edits, keepsAccess, isAdopted } }
+  }
+  if (claims.length > 0) return { claims, why: '--prune deletes it', isExcess: isGrant(state) }
+  if (covered.length > 0) return { why: 'these files did not create it' }
+  if (named.length > 0) return { why: 'it may have been made anew by hand' }
+  const isExcess = isGrant(state) && lists.some((list) => run.users.has(list))
+  return isExcess ? { why: "declare it, or give the user's acls in full", isExcess } : {}
+}
+
+/** Compares what is wanted with what is observed. */
+export function diff(
+  resources: readonly Resource[],
+  wanted: Declared,
+  observed: Observed,
+  policy: Policy,
+): Difference {
+  const ledger = Map.groupBy(observed.claims, keyOf)
   const declared = new Set(wanted.items.map(keyOf))
   const parents = new Map(resources.map((resource) => [parentOf(resource), resource]))
-  for (const [key, state] of observed.states) {
-    if (declared.has(key)) continue
-    const { type, name, list = '' } = state
-    const all = ledger.get(key) ?? []
-    if (type === 'login') {
-      const remedy = commandLine('stratalog', 'user', 'revoke', name)
-      const isLeft = all.every(policy.covers) && !declared.has(keyOf({ type: 'user', name }))
-      if (isLeft && state.fields['revoked'] === undefined)
-        kept.push([state, `its certificate or token works until you run: ${remedy}`])
-      continue
-    }
-    const named = all.filter(policy.covers)
-    // The operator revokes a deleted resource's login, whoever has set it.
-    const covered = named.filter((claim) => isFor(claim, state) || (type === 'user' && policy.owns))
-    const own = covered.filter((claim) => policy.owns?.(claim) ?? claim.isOwn)
-    const parts = covered.filter(({ isOwn }) => RULES.has(type) || (type === 'user' && isOwn))
-    const resource =
-      wanted.lists.get(keyOf({ type, name: list })) ??
-      (type === 'user' && named.length > 0 ? wanted.passwordless.get(name) : undefined) ??
-      parts.map(({ parent }) => parents.get(parent)).find(Boolean)
-    // The operator's resource succeeds a file of the same name, whose claim may never be dropped.
-    const parent = resource ? parentOf(resource) : policy.owns && own[0]?.parent
-    const other = wanted.paused.has(key)
-      ? 'a paused resource'
-      : all.find((claim) => !policy.covers(claim) && claim.parent !== parent)?.owner
-    if (other === undefined && (resource !== undefined || (policy.prunes && own.length > 0))) {
-      const keepsAccess = type === 'user' && wanted.passwordless.has(name)
-      changes.set(key, { type, name, state, resource, edits: [], keepsAccess })
-    } else if (own.length > 0) {
-      claims.push(...own)
-      kept.push([state, other ? `${other} declares it` : '--prune deletes it'])
-    } else if (covered.length > 0) kept.push([state, 'these files did not create it'])
-    else if (named.length > 0) kept.push([state, 'it may have been made anew by hand'])
+  const logins = wanted.items.filter(
+    ({ type, fields }) => type === 'login' && !('revoked' in fields),
+  )
+  const users = new Set(logins.map(({ name }) => `acl User:${name}`))
+  const run = { ...wanted, ...policy, superUsers: observed.superUsers, parents, users }
+  const fates = [...observed.states]
+    .filter(([key]) => !declared.has(key))
+    .map(([key, state]) => ({ state, ...fateOf(state, ledger.get(key) ?? [], run) }))
+  const staying = (areExcess: boolean): Difference['kept'] =>
+    fates.flatMap(({ state, why, isExcess = false }) =>
+      why && isExcess === areExcess ? [[state, why] as const] : [],
+    )
+  const { changes, claims } = diffDeclared(wanted.items, observed, policy)
+  const left = fates.flatMap((fate) => fate.claims ?? [])
+  return {
+    changes: [...changes, ...fates.flatMap(({ change }) => change ?? [])],
+    claims: [...claims, ...left.map((one) => ({ ...one, owner: policy.heir ?? one.owner }))],
+    kept: staying(false),
+    excess: staying(true),
   }
-  return { changes: [...changes.values()], claims, kept }
 }

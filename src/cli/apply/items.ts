@@ -11,10 +11,11 @@ import { canonicalAddress } from '../../security/acl/hosts.ts'
 import { codeOf } from '../../security/acl/names.ts'
 import { aclFault, roleChangeFault, whyUnmatchable } from '../../security/acl/validation.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
+import { isConcealed } from './concealed.ts'
 import { linkFields } from './drivers/links.ts'
 import { REVOKED } from './drivers/logins.ts'
 import type { Rule, SecretRef, Spec } from './kinds.ts'
-import { keyOf, type Fields, type Item, type Sources, type Type } from './model.ts'
+import { keyOf, type Fields, type Item, type Method, type Sources, type Type } from './model.ts'
 import { suggestion, type Fault, type Path, type Resource } from './resource.ts'
 
 /** The name of each quota in Kafka's protocol. */
@@ -57,6 +58,12 @@ const TABLE_DEFAULTS = {
 /** Files for Kafka 3 may have these. They only concern record formats that no broker here has. */
 const OBSOLETE_SETTINGS = ['message.format.version', 'message.downconversion.enable']
 
+const STRIMZI_METHODS = {
+  'scram-sha-512': 'password',
+  tls: 'certificate',
+  'tls-external': 'certificate',
+} as const
+
 /** Whether a topic belongs to Stratalog itself. */
 export const isReservedTopic = (name: string): boolean =>
   isInternalTopic(name) || name.startsWith('__stratalog_')
@@ -64,10 +71,8 @@ export const isReservedTopic = (name: string): boolean =>
 /** All that a set of resources asks for. */
 export interface Wanted {
   readonly items: Item[]
-  /** The lists of ACLs and members that a resource gives in full. */
+  /** The lists that a resource gives in full, by the keys of `listsOf`. */
   readonly lists: Map<string, Resource>
-  /** The users whose resource gives them another login than a password. */
-  readonly passwordless: Map<string, Resource>
   readonly faults: Fault[]
   readonly warnings: Fault[]
 }
@@ -132,23 +137,25 @@ class Translator {
         const { userName = name, authentication = 'password' } = spec
         const user = authentication === 'certificate' ? await certificateUser(userName) : userName
         this.#rights(user, spec, ['acls'])
-        if (spec.revoked) {
-          this.#add('login', user, () => ['revoked'], { fields: REVOKED })
-          return
-        }
-        if (authentication !== 'password') this.#outsideLogin(user)
-        return this.#login(userName, authentication === 'password', spec.password, ['password'])
+        this.#login(user, authentication, spec.revoked)
+        if (spec.revoked) return
+        return this.#password(userName, authentication, spec.password, ['password'])
       }
       case 'KafkaUser': {
         const { authentication, authorization, quotas } = spec
-        const { type = '', password } = authentication ?? {}
-        const user = type.startsWith('tls') ? await certificateUser(name) : name
+        const method = authentication ? STRIMZI_METHODS[authentication.type] : 'external'
+        const user = method === 'certificate' ? await certificateUser(name) : name
         if (quotas?.controllerMutationRate !== undefined)
           this.#note('warnings', ['quotas', 'controllerMutationRate'], 'this quota is not enforced')
-        this.#rights(user, { acls: authorization?.acls, quotas }, ['authorization', 'acls'])
-        if (type !== 'scram-sha-512') this.#outsideLogin(user)
+        this.#rights(user, { acls: authorization?.acls ?? [], quotas }, ['authorization', 'acls'])
+        // In Strimzi, an absent section means none, under both forms of the name.
+        for (const form of [user, name, `CN=${name}`]) {
+          this.#imply('acl', `User:${form}`)
+          this.#imply('quota', JSON.stringify({ user: form }))
+        }
+        this.#login(user, method)
         const path = ['authentication', 'password']
-        return this.#login(name, type === 'scram-sha-512', password?.valueFrom, path)
+        return this.#password(name, method, authentication?.password?.valueFrom, path)
       }
     }
   }
@@ -171,6 +178,7 @@ class Translator {
     try {
       const text = await loading
       if (text === '') throw new UsageError('its value is not set, or is empty')
+      if (isConcealed(text)) throw new UsageError('its value is still encrypted, or a placeholder')
       return text
     } catch (error) {
       this.#refuse(path, (error as Error).message)
@@ -273,10 +281,14 @@ class Translator {
   }
 
   #list(type: Type, name: string, path: Path): void {
+    this.#wanted.lists.set(keyOf({ type, name }), this.#resource)
+    this.#add('list', keyOf({ type, name }), () => path)
+  }
+
+  /** Removes what nothing declares, without owning the list. */
+  #imply(type: Type, name: string): void {
     const key = keyOf({ type, name })
-    const other = this.#wanted.lists.get(key)
-    if (other === undefined) this.#wanted.lists.set(key, this.#resource)
-    else this.#refuse(path, `${other.origin.locate([])} has this list of ${name} too`)
+    if (!this.#wanted.lists.has(key)) this.#wanted.lists.set(key, this.#resource)
   }
 
   #rights(user: string, { acls, quotas }: Spec<'User'>, aclPath: Path): void {
@@ -286,20 +298,22 @@ class Translator {
     if (quotas !== undefined) this.#quota({ user, ...quotas }, ['quotas'])
   }
 
-  /** Records a user whose credential the cluster does not hold. A revocation of it stays. */
-  #outsideLogin(user: string): void {
-    this.#add('login', user, () => [], { defaults: { revoked: null } })
+  /** A user's revocation stays. That of its certificates ends when the files give it one again. */
+  #login(user: string, method: Method, isRevoked = false): void {
+    const defaults = { revoked: null, ...(method !== 'certificate' && { certificates: null }) }
+    const path = isRevoked ? ['revoked'] : []
+    this.#add('login', user, () => path, { method, defaults, fields: isRevoked ? REVOKED : {} })
   }
 
-  async #login(
+  async #password(
     user: string,
-    hasPassword: boolean,
+    method: Method,
     ref: SecretRef | undefined,
     path: Path,
   ): Promise<void> {
-    if (!hasPassword) {
+    if (method !== 'password') {
       this.#refuse(path, ref ? 'this authentication has no password' : null)
-      this.#wanted.passwordless.set(user, this.#resource)
+      this.#imply('user', user)
       return
     }
     this.#refuse([], userNameProblem(user))
@@ -368,7 +382,6 @@ export async function wantedBy(
   const wanted: Wanted = {
     items: [],
     lists: new Map(),
-    passwordless: new Map(),
     faults: [],
     warnings: [],
   }

@@ -19,8 +19,16 @@ export const CREATED = [
   'link',
 ] as const
 
-/** A login is a name's access by any credential. It always exists, and files can only revoke it. */
-export const TYPES: readonly ['login', ...typeof CREATED] = ['login', ...CREATED]
+/**
+ * A login is a name's access by any credential, and a list is all ACLs of a principal or all members
+ * of a role. Both always exist, and have an owner like any other item.
+ */
+export const TYPES: readonly ['login', 'list', ...typeof CREATED] = ['login', 'list', ...CREATED]
+
+/** The ways in which a user logs in. */
+export const METHODS = ['password', 'certificate', 'external'] as const
+/** One of them. */
+export type Method = (typeof METHODS)[number]
 
 /** The field that stands for an item's secret. */
 export const SECRET_FIELD = 'credentials'
@@ -48,6 +56,7 @@ export interface Item extends Named {
   /** Fields that only a creation sets. Afterwards the cluster's values stand. Null sets nothing. */
   readonly defaults?: Readonly<Record<string, string | null>>
   readonly secret?: string
+  readonly method?: Method
   readonly resource: Resource
   /** Returns the place of a field in the resource, or of the whole item. */
   pathOf(field?: string): Path
@@ -76,6 +85,10 @@ export interface Claim extends Named {
   readonly id?: string | undefined
   /** A short, slow hash of a secret that the cluster cannot confirm. */
   readonly fingerprint?: string | undefined
+  readonly method?: Method | undefined
+  /** The resource's label and namespace, by which a run can select it. */
+  readonly cluster?: string | undefined
+  readonly namespace?: string | undefined
 }
 
 /** The change of one field. An absent side means the default. */
@@ -94,6 +107,8 @@ export interface Change extends Named {
   readonly edits: readonly Edit[]
   /** Marks the deletion of a password whose user now has another login. Others revoke the user. */
   readonly keepsAccess?: boolean
+  /** Marks the prune of an item that the files have not created. */
+  readonly isAdopted?: boolean
 }
 
 /** Whether a change creates its item. */

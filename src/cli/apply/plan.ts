@@ -9,31 +9,35 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
 import {
+  ACCESS,
   diff,
+  isGrant,
   isSecret,
-  parentOf,
-  RULES,
   type Difference,
   type Observed,
   type Policy,
 } from './diff.ts'
 import { batches } from './drivers/batches.ts'
 import { links } from './drivers/links.ts'
-import { lockedOut, logins } from './drivers/logins.ts'
-import { acls, members, quotas } from './drivers/rights.ts'
+import { lockedOut, logins, NO_CERTIFICATES } from './drivers/logins.ts'
+import { acls, isDeny, lists, members, quotas } from './drivers/rights.ts'
 import { schemas } from './drivers/schemas.ts'
 import { groups } from './drivers/settings.ts'
 import { isUnwritten, topics } from './drivers/topics.ts'
-import { certificateUsers, users } from './drivers/users.ts'
+import { certificateUsers, superUsers, users } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
-import { readClaims, replaceClaims } from './ledger.ts'
+import { entriesBetween, readLedger, type Append, type Ledger } from './ledger.ts'
+import { awaitTurn, withLock } from './lock.ts'
 import { keyOf, TYPES, UNFINISHED } from './model.ts'
 import type { Change, Claim, Cluster, Driver, Item, Named, Run, State, Type } from './model.ts'
+import { stagesOf } from './order.ts'
+import { parentOf, secondOwners, superUserNames, takenClaims } from './owners.ts'
 import { isPaused, isUnmanaged, type Fault, type Origin, type Resource } from './resource.ts'
 
 /** The driver of each type. */
 export const DRIVERS: Readonly<Record<Type, Driver>> = {
   login: logins,
+  list: lists,
   topic: topics,
   schema: schemas,
   group: groups,
@@ -49,12 +53,22 @@ const FINGERPRINT_BYTES = 4
 const NOWHERE: Origin = { owner: '', locate: () => '' }
 
 /** The choices of one run. */
-export interface Options extends Policy, Pick<Run, 'sources' | 'acceptsLoss' | 'isPreview'> {}
+export interface Options extends Policy, Pick<Run, 'sources' | 'acceptsLoss' | 'isPreview'> {
+  /** Runs if the plan must wait for another run. */
+  readonly onWait?: () => Promise<void>
+  /** Runs once the plan is sure to be carried out. */
+  readonly onStart?: () => Promise<void>
+}
 
 /** The changes that are possible, and the reasons why others are not. */
 export interface Plan extends Difference, Pick<Wanted, 'faults' | 'warnings'> {
-  /** The present claims of the run's owners. Null if the run keeps no ledger. */
-  readonly recorded: readonly Claim[] | null
+  readonly stages: readonly (readonly Change[])[]
+  /** Null if the run keeps no ledger. */
+  readonly ledger: Ledger | null
+  /** The present claims that the run replaces. */
+  readonly recorded: readonly Claim[]
+  /** The other owners of items that the resources declare. */
+  readonly rivals: readonly string[]
   /** The keys of the items whose changes were refused. */
   readonly refused: ReadonlySet<string>
 }
@@ -71,15 +85,18 @@ const faultOf = (change: Change, message: string, field?: string): Fault => ({
 
 async function observe(
   cluster: Cluster,
-  { items, lists }: Pick<Wanted, 'items' | 'lists'>,
+  { items, lists: complete }: Pick<Wanted, 'items' | 'lists'>,
   recorded: readonly Claim[],
-): Promise<Pick<Observed, 'states' | 'fingerprints'>> {
+): Promise<Pick<Observed, 'states' | 'fingerprints' | 'superUsers'>> {
   const states = new Map<string, State>()
-  for (const type of TYPES) {
+  const types = new Set<string>([...items, ...recorded].map(({ type }) => type))
+  for (const key of complete.keys()) types.add(key.slice(0, key.indexOf(' ')))
+  const hasUsers = types.has('login') || types.has('user')
+  if (hasUsers || types.has('member')) types.add('acl').add('member')
+  for (const type of TYPES.filter((one) => types.has(one))) {
     const names = new Map<string, Item | null>()
     for (const claim of recorded) if (claim.type === type) names.set(claim.name, null)
     for (const item of items) if (item.type === type) names.set(item.name, item)
-    if (names.size === 0 && ![...lists.keys()].some((key) => key.startsWith(type))) continue
     for (const state of await DRIVERS[type].read(cluster, names)) states.set(keyOf(state), state)
   }
   const fingerprints = new Map<string, string>()
@@ -92,7 +109,11 @@ async function observe(
     const hash = await promisify(scrypt)(item.secret, `${clusterId} ${key}`, FINGERPRINT_BYTES)
     fingerprints.set(key, (hash as Buffer).toString('hex'))
   }
-  return { states, fingerprints }
+  return {
+    states,
+    fingerprints,
+    superUsers: hasUsers ? await superUsers(cluster.client) : new Set(),
+  }
 }
 
 const lacksId = ({ type, id }: Claim): boolean => type === 'topic' && id === undefined
@@ -113,6 +134,21 @@ async function findUnwritten(
   return keys
 }
 
+/** Returns null for a client that manages no access and has no rights on the ledger. */
+function ledgerOf({ client }: Cluster, wanted: Wanted, options: Options): Promise<Ledger | null> {
+  const reading = options.isPreview ? readLedger(client) : awaitTurn(client, options.onWait)
+  return reading.catch((error: unknown) => {
+    if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+      throw error
+    const lack = `without rights on the topic ${LEDGER_TOPIC}`
+    if (options.prunes || wanted.items.some(({ type }) => ACCESS.has(type)))
+      throw new KafkaError(error.code, `Cannot tell who owns what ${lack}`)
+    const message = `${lack}, nothing is recorded for --prune, and other owners go unnoticed`
+    wanted.warnings.push({ origin: NOWHERE, path: [], message })
+    return null
+  })
+}
+
 /** Compares resources with the cluster. Throws if the cluster cannot be read. */
 export async function makePlan(
   cluster: Cluster,
@@ -129,31 +165,39 @@ export async function makePlan(
   const wanted = {
     items: declared.items.filter(({ resource }) => isUsed(resource)),
     lists: new Map([...declared.lists].filter(([, resource]) => isUsed(resource))),
-    passwordless: new Map([...declared.passwordless].filter(([, resource]) => isUsed(resource))),
     paused: new Set(paused.items.map(keyOf)),
   }
   const frozen = new Set(all.filter((one) => !isUsed(one)).map(parentOf))
-  const covers = (claim: Claim): boolean => options.covers(claim) && !frozen.has(claim.parent)
-
-  const ledger = await readClaims(cluster.client).catch((error: unknown) => {
-    const code = error instanceof KafkaError && error.code
-    if (options.prunes || code !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) throw error
-    const message =
-      `without rights on the topic ${LEDGER_TOPIC}, nothing is recorded for --prune, ` +
-      'and a rule that leaves the files may stay'
-    warnings.push({ origin: NOWHERE, path: [], message })
-    return null
-  })
-  const claims = ledger ?? []
-  const recorded = claims.filter(covers)
-  const { states, fingerprints } = await observe(cluster, wanted, recorded)
-  warnings.push(...lockedOut(wanted.items, states))
+  const ledger = await ledgerOf(cluster, declared, options)
+  const claims = ledger?.claims ?? []
+  const taken = takenClaims(wanted, claims, options)
+  const policy: Policy = {
+    ...options,
+    covers: (claim) => (options.covers(claim) || taken.has(claim)) && !frozen.has(claim.parent),
+    isSibling: (claim) => options.covers(claim) || options.isSibling?.(claim) === true,
+  }
+  const recorded = claims.filter(policy.covers)
+  const seen = await observe(cluster, wanted, recorded)
+  warnings.push(...lockedOut(wanted.items, seen.states))
   // The operator does not ask who has created a topic.
-  const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, states)
-  const observed = { states, fingerprints, unwritten, claims }
-  const difference = diff(all.filter(isUsed), wanted, observed, { ...options, covers })
+  const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, seen.states)
+  const difference = diff(all.filter(isUsed), wanted, { ...seen, unwritten, claims }, policy)
 
-  const refused = new Set<string>()
+  const facts = { ...seen, claims, changes: difference.changes }
+  const trespasses = [secondOwners, superUserNames].flatMap((find) =>
+    find(wanted.items, facts, policy),
+  )
+  const told = new Set<string>()
+  for (const { item, message, isTolerated } of trespasses) {
+    const key = JSON.stringify([parentOf(item.resource), message, isTolerated])
+    const list = isTolerated ? warnings : faults
+    if (!told.has(key)) list.push(faultOf({ ...item, item, edits: [] }, message))
+    told.add(key)
+  }
+  const trespassers = new Set(
+    trespasses.flatMap((one) => (one.isTolerated ? [] : one.item.resource)),
+  )
+  const refused = new Set(wanted.items.filter((one) => trespassers.has(one.resource)).map(keyOf))
   const fail: Run['fail'] = (change, message, field) => {
     refused.add(keyOf(change))
     faults.push(faultOf(change, message, field))
@@ -163,48 +207,65 @@ export async function makePlan(
   for (const { origin } of faults) faulty.add(origin)
   for (const change of difference.changes)
     if (change.resource !== undefined && !isUsed(change.resource)) refused.add(keyOf(change))
-  const changes = difference.changes
-    .filter((change) => !refused.has(keyOf(change)))
-    .sort((a, b) => stageOf(a) - stageOf(b))
+  const possible = difference.changes.filter((change) => !refused.has(keyOf(change)))
+  const stages = stagesOf(possible, [...seen.states.values()])
   const unmanaged = new Set(all.filter(({ metadata }) => isUnmanaged(metadata)).map(parentOf))
-  const released = claims.filter((one) => unmanaged.has(one.parent) && options.covers(one))
-  const next = [...difference.claims, ...released.map((one) => ({ ...one, isOwn: false }))]
-  // Files that match an unmanaged cluster leave no trace in it, unless they may revoke access.
-  const needsLedger =
-    options.owns !== undefined ||
-    next.some(({ type }) => RULES.has(type) || /user|login/.test(type))
-  const isTraceless = claims.length + changes.length === 0 && !needsLedger
-  const kept = ledger === null || isTraceless ? null : [...recorded, ...released]
-  return { ...difference, claims: next, changes, faults, warnings, refused, recorded: kept }
+  const released = claims.filter((one) => unmanaged.has(one.parent) && policy.isSibling?.(one))
+  return {
+    ...difference,
+    ...{ stages, changes: stages.flat(), faults, warnings, refused, ledger },
+    recorded: [...recorded, ...released],
+    rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
+  }
 }
-
-/** Deletions come last and in reverse, so a replaced rule leaves no gap. */
-const stageOf = ({ type, item }: Change): number =>
-  item === undefined ? 2 * TYPES.length - TYPES.indexOf(type) : TYPES.indexOf(type)
 
 const writesSecret = ({ type, edits }: Change): boolean => type === 'user' || edits.some(isSecret)
 
-/** Makes the changes of a plan. Returns the faults of those that the cluster refused. */
-export async function carryOut(cluster: Cluster, plan: Plan, options: Options): Promise<Fault[]> {
-  const { client } = cluster
-  const { recorded, changes } = plan
+/** Returns the claims of a plan, but the recorded ones for the items that are `undone`. */
+const claimsOf = ({ claims, recorded }: Plan, undone: ReadonlySet<string>): Claim[] => [
+  ...claims.filter((one) => !undone.has(keyOf(one))),
+  ...recorded.filter((one) => undone.has(keyOf(one))),
+]
+
+/** Makes a plan's changes, and returns the faults of the refused ones. Throws StalePlanError. */
+export function carryOut(cluster: Cluster, plan: Plan, options: Options): Promise<Fault[]> {
+  const { ledger, changes, recorded } = plan
+  const entries = entriesBetween(recorded, claimsOf(plan, plan.refused))
+  if (ledger === null || changes.length + entries.length + ledger.runs.length === 0)
+    return writeStages(cluster, plan, options, null)
+  return withLock(cluster.client, ledger, (append, demand) => {
+    const demandLead = (): void => {
+      cluster.demandLead?.()
+      demand()
+    }
+    return writeStages({ ...cluster, demandLead }, plan, options, append)
+  })
+}
+
+async function writeStages(
+  cluster: Cluster,
+  plan: Plan,
+  options: Options,
+  append: Append | null,
+): Promise<Fault[]> {
+  await options.onStart?.()
   // These items keep their recorded claims.
-  const undone = new Set([...plan.refused, ...changes.map(keyOf)])
+  const undone = new Set([...plan.refused, ...plan.changes.map(keyOf)])
   const ids = new Map<string, string | undefined>()
-  let written = recorded ?? []
+  let written = plan.recorded
   /** Records the changes that are made, and the intent of those that come next. */
   const record = async (next: readonly Change[]): Promise<void> => {
-    if (recorded === null) return
+    if (append === null) return
     const secrets = new Set(next.filter(writesSecret).map(keyOf))
-    for (const change of next) if (change.item) undone.delete(keyOf(change))
-    const claims = [
-      ...plan.claims
-        .filter((one) => !undone.has(keyOf(one)))
-        .map((one) => (ids.has(keyOf(one)) ? { ...one, id: ids.get(keyOf(one)) } : one)),
-      ...recorded.filter((one) => undone.has(keyOf(one))),
-    ].map((one) => (secrets.has(keyOf(one)) ? { ...one, fingerprint: UNFINISHED } : one))
+    // A login's old method stays recorded until its certificates have ended.
+    for (const change of next)
+      if (change.item && !change.edits.includes(NO_CERTIFICATES)) undone.delete(keyOf(change))
+    const isRenewed = (one: Claim): boolean => ids.has(keyOf(one)) && !undone.has(keyOf(one))
+    const claims = claimsOf(plan, undone)
+      .map((one) => (isRenewed(one) ? { ...one, id: ids.get(keyOf(one)) } : one))
+      .map((one) => (secrets.has(keyOf(one)) ? { ...one, fingerprint: UNFINISHED } : one))
     cluster.demandLead?.()
-    await replaceClaims(client, written, claims)
+    await append(entriesBetween(written, claims))
     written = claims
   }
 
@@ -215,9 +276,12 @@ export async function carryOut(cluster: Cluster, plan: Plan, options: Options): 
     failed.add(change.resource)
     faults.push(faultOf(change, message, field))
   }
-  const isSkipped = ({ resource }: Change): boolean =>
-    resource !== undefined && failed.has(resource)
-  for (const stage of Map.groupBy(changes, stageOf).values()) {
+  // No failure holds up a revocation.
+  const isSkipped = (change: Change): boolean =>
+    !!change.resource &&
+    failed.has(change.resource) &&
+    !(change.item ? isDeny(change) : isGrant(change))
+  for (const stage of plan.stages) {
     for (const change of stage.filter(isSkipped)) fail(change, 'skipped after an error')
     const due = stage.filter((change) => !isSkipped(change))
     if (due[0] === undefined) continue
@@ -228,7 +292,7 @@ export async function carryOut(cluster: Cluster, plan: Plan, options: Options): 
     for (const change of due) undone.delete(keyOf(change))
     await driver.write({ ...cluster, ...options, fail }, due)
     const made = renewed.filter((change) => !undone.has(keyOf(change)))
-    if (made.length === 0 || recorded === null) continue
+    if (made.length === 0 || append === null) continue
     for (const state of await driver.read(cluster, new Map(made.map(({ name }) => [name, null]))))
       if (ids.has(keyOf(state))) ids.set(keyOf(state), state.id)
   }

@@ -8,23 +8,25 @@ import { withRegistry } from '../../services/schemas/commands/connection.ts'
 import { withClient, type ListingFlags } from '../commands/common.ts'
 import { CheckFailedError, confirm, type Io } from '../io.ts'
 import { resolveTarget } from '../profile.ts'
+import { commandLine } from '../shell.ts'
 import { oneOf } from '../values.ts'
 import { readCopies } from './drivers/links.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
-import { fileSources, PIPE, readFiles, type FileSet } from './files.ts'
+import { readFiles, type FileSet } from './files.ts'
+import { StalePlanError } from './lock.ts'
 import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
 import { carryOut, DRIVERS, labelOf, makePlan, type Options, type Plan } from './plan.ts'
 import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
+import { fileSources, selects } from './secrets.ts'
+import { OWNER_FILE, Owners, type SetFlags } from './sets.ts'
 
 /** The flags of `apply`. */
-export interface ApplyFlags extends ListingFlags {
+export interface ApplyFlags extends ListingFlags, SetFlags {
   readonly dryRun?: true
   readonly check?: true
   readonly prune?: true
   readonly yes?: true
   readonly acceptLoss?: true
-  readonly owner?: string
-  readonly cluster?: string
   readonly secrets: string
 }
 
@@ -49,8 +51,9 @@ function editText(change: Change, { field, from, to }: Edit): string {
   return `    ${field}: ${shown.join(' -> ')}`
 }
 
-function planLines({ changes }: Plan, hasColor: boolean): string[] {
-  if (changes.length === 0) return ['No changes. The cluster matches the files.']
+function planLines({ changes, excess }: Plan, hasColor: boolean): string[] {
+  const verdict = excess.length > 0 ? 'gives more access than' : 'matches'
+  if (changes.length === 0) return [`No changes. The cluster ${verdict} the files.`]
   const lines = changes.flatMap((change) => {
     const { sign, color } = ACTIONS[actionOf(change)]
     const head = `${sign} ${labelOf(change)}`
@@ -73,7 +76,12 @@ function planJson({ changes }: Plan): string {
 
 /** Returns all that must still hold after the wait for an answer. */
 const basisOf = (plan: Plan): string =>
-  JSON.stringify([planJson(plan), plan.claims, plan.changes.map(({ state }) => state?.id)])
+  JSON.stringify([
+    planJson(plan),
+    plan.faults.length,
+    plan.claims,
+    plan.changes.map(({ state }) => state?.id),
+  ])
 
 /** Prints the faults, and returns how many differ. */
 async function printFaults(io: Io, faults: readonly Fault[], prefix = ''): Promise<number> {
@@ -82,17 +90,47 @@ async function printFaults(io: Io, faults: readonly Fault[], prefix = ''): Promi
   return lines.length
 }
 
-async function refuse(io: Io, faults: readonly Fault[]): Promise<void> {
+async function refuse(
+  io: Io,
+  faults: readonly Fault[],
+  advice: readonly string[] = [],
+): Promise<void> {
   const count = await printFaults(io, faults)
-  if (count > 0) throw new UsageError(`Found ${counted(count, 'problem')}; nothing was changed`)
+  if (count === 0) return
+  await printLines(io.err, advice)
+  throw new UsageError(`Found ${counted(count, 'problem')}; nothing was changed`)
+}
+
+function handoverAdvice({ rivals }: Plan): string[] {
+  const flags = commandLine(...rivals.flatMap((one) => ['--take-from', one]))
+  if (rivals.length === 0) return []
+  return [
+    `note: to hand these objects over, repeat the command with ${flags}`,
+    'note: if that is an earlier name of these files, take all its objects with --former-owner',
+  ]
 }
 
 /** Files for several clusters must not end up in one by accident. */
-function select({ resources }: FileSet, { cluster }: ApplyFlags): Resource[] {
-  const names = [...new Set(resources.flatMap(({ metadata }) => clusterOf(metadata) ?? []))]
-  if (cluster === undefined ? names.length > 1 : names.length > 0 && !names.includes(cluster))
-    throw new UsageError(`The labels name the clusters ${names.join(', ')}; pass one as --cluster`)
-  return resources.filter((one) => !cluster || (clusterOf(one.metadata) ?? cluster) === cluster)
+function select({ resources }: FileSet, flags: ApplyFlags): Resource[] {
+  const demandChoice = (flag: 'cluster' | 'namespace', values: (string | undefined)[]): void => {
+    const names = [...new Set(values)].filter((name) => name !== undefined)
+    const isKnown = flags[flag]?.split(',').some((name) => names.includes(name))
+    if (names.length > 0 && !(isKnown ?? names.length === 1))
+      throw new UsageError(`The files name the ${flag}s ${names.join(', ')}; choose with --${flag}`)
+  }
+  const all = resources.map(({ metadata }) => metadata)
+  demandChoice(
+    'cluster',
+    all.filter((one) => selects(flags, { ...one, labels: {} })).map(clusterOf),
+  )
+  const ofCluster = all.filter((one) => selects(flags, { ...one, namespace: undefined }))
+  demandChoice(
+    'namespace',
+    ofCluster.map(({ namespace }) => namespace),
+  )
+  const chosen = resources.filter(({ metadata }) => selects(flags, metadata))
+  if (chosen.length > 0 || resources.length === 0) return chosen
+  throw new UsageError('No resource has this --cluster and --namespace')
 }
 
 async function withCluster(
@@ -105,54 +143,93 @@ async function withCluster(
   await withClient(target, io, (client) => work({ client, target, http }))
 }
 
+/** Returns the reason why a plan needs consent, or null. */
+function doubtOf({ changes }: Plan, { resources, blanks }: FileSet): string | null {
+  const deletions = changes.filter(({ item }) => item === undefined)
+  const doomed = deletions.filter(({ type, isAdopted }) => DRIVERS[type].holdsData ?? isAdopted)
+  if (doomed.length > 0) return `${counted(doomed.length, 'deletion')} cannot be undone`
+  // Nothing to read is more often a failed checkout or decryption than a wish.
+  const [blank] = resources.length === 0 ? ['the set'] : blanks
+  if (blank === undefined || deletions.every(({ resource }) => resource)) return null
+  return `${counted(deletions.length, 'deletion')} may follow only because ${blank} is empty`
+}
+
 /** Makes the cluster match the files. */
 export async function applyFiles(
   io: Io,
   paths: readonly string[],
   flags: ApplyFlags,
 ): Promise<void> {
-  if (flags.owner !== undefined && !/^[\w.-]+$/.test(flags.owner))
-    throw new UsageError("--owner takes letters, digits, '.', '_' and '-'")
-  const ownerOf = (file: string): string =>
-    (flags.cluster === undefined ? '' : `${flags.cluster} in `) + (flags.owner ?? file)
-  const files = await readFiles(paths, io, ownerOf)
-  if (flags.prune && flags.owner === undefined && files.covers(ownerOf(PIPE)))
+  const owners = new Owners(flags)
+  const files = await readFiles(paths, io, owners)
+  const [partial] = owners.partial
+  if (flags.prune && owners.hasPipe)
     throw new UsageError('A pipe has no name, so --prune needs --owner')
+  if ((flags.prune ?? flags.formerOwner) && partial !== undefined)
+    throw new UsageError(`--prune and --former-owner need the whole set; pass ${partial}`)
+  if (flags.formerOwner && owners.name === undefined)
+    throw new UsageError(`--former-owner needs one new name, in ${OWNER_FILE} or as --owner`)
   await refuse(io, files.faults)
   const resources = select(files, flags)
   if (resources.length === 0) await io.err.write('warning: the files declare no resource\n')
-  const options: Options = {
-    covers: ({ owner }) => files.covers(owner),
-    prunes: flags.prune === true,
-    acceptsLoss: flags.acceptLoss === true,
-    isPreview: flags.check ?? flags.dryRun ?? false,
-    sources: fileSources(files, flags.secrets, io),
-  }
-  await withCluster(flags, io, async (cluster) => {
-    const plan = await makePlan(cluster, resources, options)
-    const { changes, kept } = plan
+  const skipped = files.others.length + resources.filter((one) => isPaused(one.metadata)).length
+  const show = async (plan: Plan): Promise<void> => {
+    const needsName = owners.hasUnnamed && plan.changes.length > 0
     await printFaults(io, plan.warnings, 'warning: ')
-    await refuse(io, plan.faults)
-    const skipped = files.others.length + resources.filter((one) => isPaused(one.metadata)).length
+    await refuse(io, plan.faults, handoverAdvice(plan))
     await printLines(io.err, [
       ...(skipped > 0 ? [`note: skipped ${counted(skipped, 'foreign or paused object')}`] : []),
-      ...kept.map(([one, why]) => `note: ${labelOf(one)} has left the files and stays; ${why}`),
+      ...(needsName
+        ? [`note: these files are known by their place; name them in ${OWNER_FILE}`]
+        : []),
+      ...plan.kept.map(
+        ([one, why]) => `note: ${labelOf(one)} has left the files and stays; ${why}`,
+      ),
+      ...plan.excess.map(([one, why]) => `warning: ${labelOf(one)} is not in the files; ${why}`),
     ])
     await printLines(io.out, flags.json ? [planJson(plan)] : planLines(plan, io.out.isTerminal))
-    if (flags.check && changes.length > 0)
-      throw new CheckFailedError('The cluster differs from the files')
-    if (flags.check || flags.dryRun) return
-
-    // Files without any resource are more often a failed checkout than a wish.
-    const doomed = changes.filter(
-      ({ type, item }) => !item && (DRIVERS[type].holdsData === true || resources.length === 0),
-    )
-    if (doomed.length > 0 && !flags.yes) {
-      await confirm(io, `${counted(doomed.length, 'deletion')} cannot be undone`)
-      if (basisOf(await makePlan(cluster, resources, options)) !== basisOf(plan))
-        throw new OperatingError('refused', 'The cluster has changed since the plan; run it again')
+  }
+  await withCluster(flags, io, async (cluster) => {
+    const isPreview = flags.check ?? flags.dryRun ?? false
+    const { clusterId } = await cluster.client.metadata([])
+    const options: Options = {
+      covers: owners.covers,
+      // The check of a pipe, such as that of an export, is a comparison and names no owner.
+      isSibling: flags.check && owners.hasPipe ? () => true : owners.isSibling,
+      takes: owners.takes,
+      heir: owners.name,
+      prunes: flags.prune === true,
+      acceptsLoss: flags.acceptLoss === true,
+      isPreview,
+      sources: fileSources(files, flags, clusterId ?? '', io),
+      onWait: () => io.err.write('note: another run is changing the cluster; waiting for it\n'),
     }
-    const failures = await printFaults(io, await carryOut(cluster, plan, options))
+    const plan = (): Promise<Plan> => makePlan(cluster, resources, options)
+    const attempt = async (first: Plan): Promise<[Plan, Fault[]]> => {
+      const doubt = flags.yes ? null : doubtOf(first, files)
+      if (doubt === null && first.faults.length === 0) {
+        return carryOut(cluster, first, { ...options, onStart: () => show(first) }).then(
+          (faults) => [first, faults],
+          async (error: unknown) => {
+            if (error instanceof StalePlanError) return attempt(await plan())
+            throw error
+          },
+        )
+      }
+      await show(first)
+      await confirm(io, doubt ?? '')
+      const second = await plan()
+      if (basisOf(second) !== basisOf(first)) throw new StalePlanError()
+      return [second, await carryOut(cluster, second, options)]
+    }
+    if (isPreview) {
+      const shown = await plan()
+      await show(shown)
+      if (!flags.check || shown.changes.length + shown.excess.length === 0) return
+      throw new CheckFailedError('The cluster differs from the files')
+    }
+    const [{ changes }, faults] = await attempt(await plan())
+    const failures = await printFaults(io, faults)
     if (failures > 0)
       throw new OperatingError('refused', `${counted(failures, 'change')} failed; the others stand`)
     if (changes.length > 0 && !flags.json)

@@ -3,7 +3,7 @@ import { Command } from 'commander'
 import type { ApplyFlags } from '../apply/run.ts'
 import type { Io } from '../io.ts'
 import { CREATED } from '../apply/model.ts'
-import { urlOption, withListing, type ListingFlags } from './common.ts'
+import { collect, urlOption, withListing, type ListingFlags } from './common.ts'
 
 /** The `apply` command. */
 export function applyCommand(io: Io): Command {
@@ -12,12 +12,23 @@ export function applyCommand(io: Io): Command {
     .description("make the cluster match YAML or JSON files, Strimzi's included")
     .argument('<path...>', 'files, folders, or - for standard input')
     .option('--dry-run', 'only print the plan')
-    .option('--check', 'only print the plan; exits with 3 if it has changes')
-    .option('--prune', 'delete what these files created and no longer declare')
+    .option('--check', 'only print the plan; exits with 3 if the cluster differs')
+    .option('--prune', 'delete what these files own and no longer declare')
     .option('--yes', 'delete data without asking')
     .option('--accept-loss', 'allow settings that delete records, such as a shorter retention')
-    .option('--owner <name>', 'the name of this set of files (default: their paths)')
+    .option('--owner <name>', 'the name of this set of files (default: from stratalog.owner)')
+    .option(
+      '--take-from <owner>',
+      "take over that owner's objects that these files declare",
+      collect,
+    )
+    .option(
+      '--former-owner <owner>',
+      'take over all objects of an earlier name of these files',
+      collect,
+    )
     .option('--cluster <name>', 'skip the resources whose label names another cluster')
+    .option('--namespace <name,...>', 'skip the resources of other namespaces')
     .option('--secrets <dir>', 'holds Secrets as NAME/KEY, and gets new passwords', 'secrets')
     .action(async (paths: string[], flags: ApplyFlags) =>
       (await import('../apply/run.ts')).applyFiles(io, paths, flags),

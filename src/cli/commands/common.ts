@@ -62,7 +62,7 @@ export const urlOption = (): Option =>
     .helpGroup('Connection:')
 
 /** Collects the values of a repeatable flag. */
-export function collect(value: string, previous: readonly string[]): string[] {
+export function collect(value: string, previous: readonly string[] = []): string[] {
   return [...previous, value]
 }
 

@@ -13,7 +13,7 @@ import {
 } from '../../security/acl/acl.ts'
 import { Authorizer } from '../../security/acl/authorizer.ts'
 import { whyUnmatchable } from '../../security/acl/validation.ts'
-import { ANONYMOUS, principalName, userPrincipal } from '../../security/identity.ts'
+import { ANONYMOUS, certificatesOf, principalName, userPrincipal } from '../../security/identity.ts'
 import type { AdministrationRules, Decision } from '../decision.ts'
 import { isRevoked } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
@@ -24,7 +24,8 @@ function canLogIn(security: SecurityImage, rules: AdministrationRules, principal
   if (principal === ANONYMOUS) return rules.admitsAnonymous
   if (!principal.startsWith('User:')) return false
   const credentials = security.credentials.get(principalName(principal))
-  if (rules.admitsExternal && !isRevoked(security, principal)) return true
+  const isRefused = [principal, certificatesOf(principal)].some((one) => isRevoked(security, one))
+  if (rules.admitsExternal && !isRefused) return true
   return rules.mechanisms.some((name) => credentials?.has(name) === true)
 }
 

@@ -11,7 +11,10 @@ import { BARRED, REFUSED, REVOKED, endingRecords, isBarred, managersOf } from '.
 
 /** Keeps out the brokers that would ignore a revocation. */
 const FEATURE = { ...SECURITY_FEATURE, level: HISTORY_LEVEL }
-const SUBJECT = new RegExp(`^(User:(?!\\*$).{1,1000}|${KEY_PREFIX}[0-9a-f]{64})$`, 's')
+const SUBJECT = new RegExp(
+  `^((User|Certificate):(?!\\*$).{1,1000}|${KEY_PREFIX}[0-9a-f]{64})$`,
+  's',
+)
 
 /** Applies a change in one entry. Throws a KafkaError. */
 export function alterAccess(
@@ -40,7 +43,7 @@ export function alterAccess(
     throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, text)
   }
   const user = principalName(subject)
-  const deletes = action === 'revoke' && !subject.startsWith(KEY_PREFIX)
+  const deletes = action === 'revoke' && subject.startsWith('User:')
   const mechanisms = (deletes ? image.security.credentials.get(user)?.keys() : null) ?? []
   const deletions = Array.from(mechanisms, (mechanism) => ({ user, mechanism, credential: null }))
   const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: true })

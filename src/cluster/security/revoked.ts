@@ -1,4 +1,5 @@
-// The cluster's record of ended access. A subject is a principal, or the key of a certificate.
+// The cluster's record of ended access. A subject is a principal, all certificates of a principal,
+// or the key of one.
 //
 // The cluster deletes the credentials that it stores: passwords and delegation tokens. It cannot
 // delete certificates, a provider's tokens, API keys or the users in a broker's settings, so it
@@ -8,6 +9,7 @@
 // repairs drift would set the old one again.
 //
 // The entries are secrets of the metadata, because gateways of every release can decode those.
+import { certificatesOf, KEY_PREFIX } from '../../security/identity.ts'
 import type { SecurityImage } from './security-image.ts'
 import type { SecurityRecord, StoredToken } from './security-records.ts'
 
@@ -59,7 +61,11 @@ export function endingRecords(
     return { kind: 'secret', name: REVOKED + subject, value }
   })
   for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
-    if (managersOf(token).some((manager) => subjects.has(manager)))
+    const isOfCertificate = token.renewers.some((one) => one.startsWith(KEY_PREFIX))
+    const managers = managersOf(token).concat(
+      isOfCertificate ? certificatesOf(token.requester) : [],
+    )
+    if (managers.some((manager) => subjects.has(manager)))
       records.push({ kind: 'removeToken', tokenId: token.tokenId })
   }
   return records

@@ -92,7 +92,8 @@ test("the guide's examples apply, drift is repaired, and a prune undoes them", a
   expect(await writes('orders', '--user billing --password-file ~/billing')).toBe(true)
 
   rmSync(stage.path(`${folder}/a.yaml`))
-  expect(await apply()).toContain('No changes')
+  expect(await stage.ok(line())).toContain('No changes')
+  expect((await stage.run(line('--check'))).code).toBe(3)
   expect(await refused('--prune')).toContain('add --yes')
   await stage.run(line('--prune'), { isTerminal: true, input: ['no\n'] })
   expect(await stage.ok('export')).toBe(exported)
@@ -154,7 +155,7 @@ test('a prune spares what the files did not create, or what others declare', asy
   await stage.ok('topic delete recreated')
   await stage.ok('topic create recreated')
   stage.write('other.yaml', resource('Topic', 'shared') + resource('Topic', 'foreign'))
-  await stage.ok('apply ~/other.yaml')
+  await stage.ok('apply ~/other.yaml --take-from *')
   stage.write(`${folder}/b.yml`, resource('Topic', 'moved'))
   save(resource('Topic', 'paused', {}, { annotations: { 'strimzi.io/managed': 'false' } }))
   expect((await apply('--prune --yes')).match(/^- .*/gm)).toEqual(['- topic doomed'])
@@ -164,25 +165,28 @@ test('a prune spares what the files did not create, or what others declare', asy
   expect(await stage.fails('apply - --prune')).toContain('--owner')
 })
 
-test.each([0, 1])('a prune spares users and subjects made anew, %i runs later', async (runs) => {
-  const [anew, same] = [`anew${runs}`, `same${runs}`]
-  const both = (name: string) =>
-    resource('User', name) + resource('Schema', name, { type: 'avro', schema: '"int"' })
-  save(both(anew), both(same))
-  await apply()
-  stage.write('int.avsc', '"int"')
-  stage.write('long.avsc', '"long"')
-  await stage.ok(`user delete ${anew}`)
-  await stage.ok(`user create ${anew}`)
-  await stage.ok(`schema delete ${anew}`)
-  await stage.ok(`schema register ${anew} ~/int.avsc`)
-  await stage.ok(`schema register ${same} ~/long.avsc`)
-  if (runs > 0) await apply()
-  save()
-  const { out, err } = await stage.run(line('--prune --yes'))
-  expect(out.match(/^- .*/gm)).toEqual([`- user ${same}`, `- schema ${same}`])
-  expect(err).toContain(`user ${anew} has left the files and stays`)
-})
+test.each([0, 1])(
+  'a prune spares a subject made anew, but no user, %i runs later',
+  async (runs) => {
+    const [anew, same] = [`anew${runs}`, `same${runs}`]
+    const both = (name: string) =>
+      resource('User', name) + resource('Schema', name, { type: 'avro', schema: '"int"' })
+    save(both(anew), both(same))
+    await apply()
+    stage.write('int.avsc', '"int"')
+    stage.write('long.avsc', '"long"')
+    await stage.ok(`user delete ${anew}`)
+    await stage.ok(`user create ${anew}`)
+    await stage.ok(`schema delete ${anew}`)
+    await stage.ok(`schema register ${anew} ~/int.avsc`)
+    await stage.ok(`schema register ${same} ~/long.avsc`)
+    if (runs > 0) await apply()
+    save()
+    const { out, err } = await stage.run(line('--prune --yes'))
+    expect(out.match(/^- .*/gm)).toEqual([`- user ${anew}`, `- user ${same}`, `- schema ${same}`])
+    expect(err).toContain(`schema ${anew} has left the files and stays`)
+  },
+)
 
 test('a user stays prunable through new passwords from the files, and killed runs', async () => {
   save(resource('User', 'rotated', { password: { file: 'word' } }))
@@ -195,7 +199,7 @@ test('a user stays prunable through new passwords from the files, and killed run
   expect(await apply('--prune --yes')).toContain('- user rotated')
 })
 
-test('an adopted user loses its password only by a switch of its authentication', async () => {
+test('an adopted user loses its password to another method, or to a prune with consent', async () => {
   const certificate = { authentication: 'certificate' }
   const tls = { authentication: { type: 'tls' } }
   for (const name of ['di', 'ed', 'flo', 'gus']) await stage.ok(`user create ${name}`)
@@ -208,7 +212,9 @@ test('an adopted user loses its password only by a switch of its authentication'
     resource('User', 'flo', { ...certificate, userName: 'florence' }),
     resource('User', 'gus', certificate),
   )
-  expect((await apply()).match(/^- .*/gm)).toEqual(['- user di', '- user ed'])
+  expect((await stage.ok(line())).match(/(?<=^- user ).*/gm)).toEqual(['di', 'ed', 'gus'])
+  expect(await refused('--prune')).toContain('--yes')
+  expect(await apply('--prune --yes')).toContain('- user flo')
 })
 
 test('a killed run does not own the topic that someone else then creates and fills', async () => {
@@ -249,7 +255,7 @@ test('a prune spares a topic that other files declare while it asks', async () =
   await apply()
   save()
   async function* answer() {
-    await stage.ok('apply - --owner heir', { input: [resource('Topic', 'handed')] })
+    await stage.ok('apply - --owner heir --take-from *', { input: [resource('Topic', 'handed')] })
     yield Buffer.from('yes\n')
   }
   const { err } = await stage.run(line('--prune'), { isTerminal: true, input: answer() })
@@ -393,9 +399,9 @@ test('a link copies, follows its file, and is pruned only with consent', async (
   save(link)
   await apply()
   await stage.ok('link delete east --yes')
-  await stage.ok('apply - --owner hand', { input: [link] })
+  await stage.ok('apply - --owner hand --take-from *', { input: [link] })
   save()
-  expect((await stage.run(line('--prune --yes'))).err).toMatch(/link east .* made anew/)
+  expect(await apply('--prune --yes')).toContain('No changes')
 })
 
 test('a team applies its own topics without rights on the cluster', async () => {
@@ -420,7 +426,11 @@ test('a check needs only the right to describe', async () => {
 
 test('an administrator can change its own password', async () => {
   stage.write(`${folder}/new`, 'changed\r\n')
-  save(resource('User', 'admin', { password: { file: 'new' } }), resource('Topic', 'with-it'))
+  const spec = { password: { file: 'new' } }
+  save(resource('User', 'admin', spec))
+  expect(await refused('--take-from *')).toContain('all rights')
+  const annotations = { 'stratalog.io/super-user': 'true', 'stratalog.io/take-from': '*' }
+  save(resource('User', 'admin', spec, { annotations }), resource('Topic', 'with-it'))
   await stage.ok(line())
   stage.write('secure/admin/password', 'changed')
   await stage.ok(line('--check'))
@@ -454,7 +464,7 @@ test('a topic keeps its storage.mode until a file names another', async () => {
 
 test('a user without a password is revoked on request, and never admitted', async () => {
   const user = (revoked: boolean) =>
-    resource('User', 'carded', { authentication: 'certificate', revoked })
+    resource('User', 'carded', { authentication: 'external', revoked })
   const printed = async () => (await stage.run(line('--prune --yes'))).err
   save(user(false))
   await apply()

@@ -240,6 +240,12 @@ test.each([
       site.stage.ok('secure revoke leaked --dir ~/secure --profile ~/secure/admin/profile.yaml'),
   ],
   [
+    "A user's move to a password",
+    'moved',
+    /^certificate/,
+    () => site.stage.ok('user revoke Certificate:moved'),
+  ],
+  [
     'An edit of the auth file',
     'keyed',
     /^(key|jwt)/,

@@ -1,19 +1,26 @@
-// Revokes the users that a resource marks so. Files never admit one again, because that would
-// revive its old certificates and tokens.
+// Revokes users, and the certificates of those that no longer have one. Files never admit a revoked
+// user again, because that would revive all its old credentials.
+import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { userPrincipal } from '../../../security/identity.ts'
+import type { AccessChange } from '../../../ports/admin/security.ts'
+import { certificatesOf, userPrincipal } from '../../../security/identity.ts'
 import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import { commandLine } from '../../shell.ts'
-import { keyOf, type Driver, type Fields, type Item, type State } from '../model.ts'
+import { keyOf, type Change, type Driver, type Fields, type Item, type State } from '../model.ts'
 import type { Fault } from '../resource.ts'
 
 /** The fields of a revoked login. */
 export const REVOKED: Fields = { revoked: 'true' }
+/** The edit that ends a login's certificates. */
+export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
 /** Warns of the declared users that cannot log in. */
 export function lockedOut(items: readonly Item[], states: ReadonlyMap<string, State>): Fault[] {
   return items
-    .filter((item) => item.fields !== REVOKED && states.get(keyOf(item))?.fields === REVOKED)
+    .filter(
+      ({ type, method, fields }) => type === 'login' && method !== 'password' && fields !== REVOKED,
+    )
+    .filter((item) => states.get(keyOf(item))?.fields['revoked'] !== undefined)
     .map(({ name, resource: { origin } }) => {
       const subject = userPrincipal(name)
       const remedy = commandLine('stratalog', 'user', 'admit', subject)
@@ -21,31 +28,39 @@ export function lockedOut(items: readonly Item[], states: ReadonlyMap<string, St
     })
 }
 
+const requestsOf = ({ name, edits }: Change): AccessChange[] =>
+  edits.map(({ field, to }) => ({
+    action: to === undefined ? 'admit' : 'revoke',
+    subject: field === 'revoked' ? userPrincipal(name) : certificatesOf(userPrincipal(name)),
+  }))
+
 /** Names, with their revocations. */
 export const logins: Driver = {
   async read({ client }, wanted) {
-    // A reader without the right plans each revocation, and the brokers refuse it.
-    const subjects = await revokedSubjects(client).catch((error: unknown) => {
-      if (error instanceof KafkaError) return []
-      throw error
-    })
-    const revoked = new Set(subjects)
+    const revoked = new Set(await revokedSubjects(client))
     return [...(wanted?.keys() ?? [])].map((name) => {
-      return { type: 'login', name, fields: revoked.has(userPrincipal(name)) ? REVOKED : {} }
+      const principal = userPrincipal(name)
+      const fields = {
+        ...(revoked.has(principal) && REVOKED),
+        ...(revoked.has(certificatesOf(principal)) && { certificates: NO_CERTIFICATES.to }),
+      }
+      return { type: 'login', name, fields }
     })
   },
 
   async write({ client, demandLead, fail }, changes) {
     for (const change of changes) {
-      demandLead?.()
-      const subject = userPrincipal(change.name)
-      const problem = await changeAccess(client, { action: 'revoke', subject }).catch(
-        (error: unknown) => {
-          if (error instanceof KafkaError) return error.message
-          throw error
-        },
-      )
-      if (problem !== '') fail(change, problem.trim())
+      for (const request of requestsOf(change)) {
+        demandLead?.()
+        const problem = await changeAccess(client, request).catch((error: unknown) => {
+          if (!(error instanceof KafkaError)) throw error
+          // Brokers without logins accept no certificate.
+          const isMoot =
+            error.code === ErrorCode.SECURITY_DISABLED && change.item?.fields !== REVOKED
+          return isMoot ? '' : error.message
+        })
+        if (problem !== '') fail(change, problem.trim())
+      }
     }
   },
 }

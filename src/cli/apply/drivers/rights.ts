@@ -6,7 +6,7 @@ import { aclText } from '../../../security/acl/names.ts'
 import type { EntityData } from '../../../wire/messages/48-describe-client-quotas.ts'
 import { check } from '../../client/retry.ts'
 import * as apis from '../../client/security-apis.ts'
-import type { Change, Driver, Fields, Run } from '../model.ts'
+import { keyOf, type Change, type Driver, type Fields, type Named, type Run } from '../model.ts'
 import { inOrder, send } from './batches.ts'
 import { readCopies } from './links.ts'
 import { settingEdits } from './settings.ts'
@@ -55,9 +55,8 @@ export const acls: Driver = {
   },
   check: needAuthorizer,
   async write(run, changes) {
-    // A deny is created first and deleted last, so no step grants more than either end.
-    const sorted = changes.toSorted((a, b) => aclOf(a.name).permission - aclOf(b.name).permission)
-    const added = sorted.filter(({ item }) => item !== undefined)
+    const added = changes.filter(({ item }) => item !== undefined)
+    const removed = changes.filter(({ item }) => item === undefined)
     await send(run, added, async (batch) => {
       const creations = batch.map(({ name }) => {
         const acl = aclOf(name)
@@ -65,7 +64,7 @@ export const acls: Driver = {
       })
       return (await run.client.callAny(apis.createAcls, { creations })).results
     })
-    await send(run, sorted.filter(({ item }) => item === undefined).reverse(), async (batch) => {
+    await send(run, removed, async (batch) => {
       const filters = batch.map(({ name }) => wireFilter(aclOf(name)))
       const { filterResults } = await run.client.callAny(apis.deleteAcls, { filters })
       return filterResults.map((one) => one.matchingAcls.find((acl) => acl.errorCode) ?? one)
@@ -96,6 +95,28 @@ export const members: Driver = {
       })
       return (await run.client.callAny(apis.alterRoles, { changes })).results
     }),
+}
+
+/** Whether an item is an ACL that denies. */
+export const isDeny = ({ type, name }: Named): boolean =>
+  type === 'acl' && aclOf(name).permission === Permission.DENY
+
+/** Returns the keys of the lists that cover an item. A member is one of its user's rights too. */
+export function listsOf(item: Named): [own: string, ...others: string[]] {
+  if (item.type === 'acl') return [`acl ${aclOf(item.name).principal}`]
+  if (item.type !== 'member') return [keyOf(item)]
+  const [role, principal] = memberOf(item.name)
+  return [`member ${role}`, `acl ${principal}`]
+}
+
+/** Complete lists. They exist only in the ledger. */
+export const lists: Driver = {
+  label: (name) => name.replace(/^acl/, 'of the ACLs of').replace(/^member/, 'of the members of'),
+  read: (_, wanted) =>
+    Promise.resolve(
+      [...(wanted?.keys() ?? [])].map((name) => ({ type: 'list', name, fields: {} })),
+    ),
+  write: () => Promise.reject(new Error('A list has no fields that could change')),
 }
 
 const DEFAULT_ENTITY = '<default>'

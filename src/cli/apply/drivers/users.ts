@@ -3,7 +3,9 @@
 import { randomBytes } from 'node:crypto'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import { principalsOf } from '../../../config/security/authorization.ts'
 import { createHashing } from '../../../platform/hashing.ts'
+import { principalName } from '../../../security/identity.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
@@ -20,6 +22,7 @@ import type { Change, Cluster, Driver, Run, State } from '../model.ts'
 import { inOrder, send, type Outcome } from './batches.ts'
 
 const MAPPING = 'ssl.principal.mapping.rules'
+const POWERS = ['super.users', 'http.trusted.gateways']
 
 /** Applies the brokers' mapping rules: Kafka's default keeps `CN=`, and `secure init` drops it. */
 export function certificateUsers(client: Client): CertificateUser {
@@ -30,6 +33,12 @@ export function certificateUsers(client: Client): CertificateUser {
     const subject = `CN=${commonName}`
     return principalMapper(rules)(subject) ?? subject
   }
+}
+
+/** Returns the names that the brokers' settings give all rights, or let act for other users. */
+export async function superUsers(client: Client): Promise<Set<string>> {
+  const lists = (await brokerSettings(client)).filter(({ name }) => POWERS.includes(name))
+  return new Set(lists.flatMap(({ value }) => principalsOf(value ?? '').map(principalName)))
 }
 
 /** Tests a password with each mechanism of the listener, if this client uses SCRAM itself. */

@@ -14,7 +14,7 @@ import type { ClientFlags, ListingFlags } from '../common.ts'
 
 /** A provider's names and the subjects of certificates can contain colons. */
 const subjectOf = (name: string): string =>
-  /^(User|Key|Role):/.test(name) ? name : userPrincipal(name)
+  /^(User|Certificate|Key|Role):/.test(name) ? name : userPrincipal(name)
 
 async function revoke(io: Io, flags: ClientFlags, subject: string): Promise<void> {
   const change = { action: 'revoke', subject } as const

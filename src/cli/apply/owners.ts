@@ -1,0 +1,136 @@
+// Keeps each item with one owner. It decides which claims a run takes over, and finds the resources
+// that reach for the item of another owner or for a super user. It does no I/O.
+import { commandLine } from '../shell.ts'
+import { isDeny, listsOf } from './drivers/rights.ts'
+import type { Wanted } from './items.ts'
+import { GROUP } from './kinds.ts'
+import { keyOf, type Change, type Claim, type Item, type State } from './model.ts'
+import { isAnnotated, type Resource } from './resource.ts'
+
+const TAKE_FROM = `${GROUP}/take-from`
+const SUPER_USER = `${GROUP}/super-user`
+
+/** The relation of a run to the recorded owners. */
+export interface Ownership {
+  /** Whether the run has all resources of a claim's owner. */
+  readonly covers: (claim: Claim) => boolean
+  /** Whether a claim is of the run's own set, for a resource that the run may lack. */
+  readonly isSibling?: (claim: Claim) => boolean
+  /** Whether the run takes a claim over if it declares the item. */
+  readonly takes?: (claim: Claim) => boolean
+  /** Whether a resource prevails over its namesake where an older version has recorded both. */
+  readonly prevails?: boolean
+}
+
+/** A resource's reach for what is not its own. */
+export interface Trespass {
+  readonly item: Item
+  readonly message: string
+  readonly owner?: string
+  /** An older version has recorded both owners, and the run leaves the item as it is. */
+  readonly isTolerated?: boolean
+}
+
+type Declared = Pick<Wanted, 'items' | 'lists'>
+
+/** Names a resource. A move from Strimzi's kind to Stratalog's keeps the name. */
+export const parentOf = ({ kind, metadata }: Resource): string =>
+  `${kind.replace('Kafka', '')}/${metadata.name}`
+
+/** Whether a pattern names an owner. A final `*` stands for any text. */
+export const namesOwner = (pattern: string, { owner }: Claim): boolean =>
+  pattern.endsWith('*') ? owner.startsWith(pattern.slice(0, -1)) : pattern === owner
+
+/** Tells how to hand a claim over. */
+export const takeFrom = ({ owner }: Claim): string =>
+  `take it over with ${commandLine('--take-from', owner)}, or the annotation ${TAKE_FROM}`
+
+/** Returns the claims of others that pass to the run's resources. */
+export function takenClaims(
+  wanted: Declared,
+  claims: readonly Claim[],
+  run: Ownership,
+): Set<Claim> {
+  const byKey = new Map(wanted.items.map((item) => [keyOf(item), item.resource]))
+  const byParent = new Map(wanted.items.map(({ resource }) => [parentOf(resource), resource]))
+  const held = new Set(claims.filter(run.covers).map(keyOf))
+  const parents = new Set(claims.filter(run.covers).map(({ parent }) => parent))
+  const isTaken = (claim: Claim): boolean => {
+    const declarer = byKey.get(keyOf(claim))
+    const namesake = byParent.get(claim.parent)
+    if (run.isSibling?.(claim)) return run.takes?.(claim) === true && !!(declarer ?? namesake)
+    if (run.prevails && parents.has(claim.parent) && held.has(keyOf(claim))) return true
+    const lister = isDeny(claim) ? undefined : wanted.lists.get(listsOf(claim)[0])
+    // A grant is a part of its principal's complete list.
+    if (declarer && lister && claim.parent.startsWith('Acl/')) return true
+    const heir = declarer ?? lister ?? (claim.type === 'login' ? namesake : undefined)
+    const pattern = heir?.metadata.annotations?.[TAKE_FROM]
+    if (pattern !== undefined && namesOwner(String(pattern), claim)) return true
+    return run.takes?.(claim) === true && (heir !== undefined || held.has(keyOf(claim)))
+  }
+  return new Set(claims.filter((claim) => !run.covers(claim) && isTaken(claim)))
+}
+
+/** What the checks need to know. */
+interface Facts {
+  readonly claims: readonly Claim[]
+  readonly states: ReadonlyMap<string, State>
+  readonly changes: readonly Change[]
+  readonly superUsers: ReadonlySet<string>
+}
+
+/** Finds the items that another owner holds, and the new grants in another owner's list. */
+export function secondOwners(items: readonly Item[], facts: Facts, run: Ownership): Trespass[] {
+  const foreign = facts.claims.filter((claim) => !run.covers(claim) && !run.isSibling?.(claim))
+  const byKey = Map.groupBy(foreign, keyOf)
+  // An older version has recorded no lists, but their entries.
+  const entries = foreign.filter(
+    (one) => /^(User|Role)\//.test(one.parent) && facts.states.has(keyOf(one)),
+  )
+  const byList = Map.groupBy(entries, (claim) => listsOf(claim)[0])
+  const held = new Set(facts.claims.filter(run.covers).map(keyOf))
+  const changed = new Set(facts.changes.map(keyOf))
+  return items.flatMap((item): Trespass[] => {
+    const key = keyOf(item)
+    const [lister] = byKey.get(keyOf({ type: 'list', name: listsOf(item)[0] })) ?? []
+    if (
+      lister &&
+      item.resource.kind === 'Acl' &&
+      !isDeny(item) &&
+      (!held.has(key) || changed.has(key))
+    ) {
+      const message = `${lister.owner} lists this principal's ACLs; add it there, or use a Role`
+      return [{ item, message }]
+    }
+    const rivals = byKey.get(key) ?? (item.type === 'list' ? byList.get(item.name) : null) ?? []
+    return rivals.map((rival) => ({
+      item,
+      owner: rival.owner,
+      message: `it belongs to ${rival.owner}; ${takeFrom(rival)}`,
+      isTolerated: held.has(keyOf(rival)) && !changed.has(keyOf(rival)),
+    }))
+  })
+}
+
+/** Returns the reason why a resource may not have the name of a super user, or null. */
+export const superUserFault = ({ metadata }: Resource): string | null =>
+  isAnnotated(metadata, SUPER_USER)
+    ? null
+    : "the brokers' settings give this name all rights; " +
+      `choose another, or confirm it with the annotation ${SUPER_USER}: 'true'`
+
+/** Finds the users that their name would make super users. One from an export changes nothing. */
+export function superUserNames(items: readonly Item[], facts: Facts, run: Ownership): Trespass[] {
+  const isCredential = ({ type, name }: Change | Item): boolean =>
+    (type === 'login' || type === 'user') && facts.superUsers.has(name)
+  const changing = new Set(facts.changes.filter(isCredential).map(({ resource }) => resource))
+  const created = new Set(facts.claims.filter((one) => one.isOwn && run.covers(one)).map(keyOf))
+  return items.flatMap((item) => {
+    const { type, name, resource, method } = item
+    if (type !== 'login' || created.has(keyOf({ type: 'user', name }))) return []
+    const isExported = resource.kind === 'User' && method === 'password'
+    const isReaching = changing.has(resource) || (isCredential(item) && !isExported)
+    const message = isReaching ? superUserFault(resource) : null
+    return message === null ? [] : { item, message }
+  })
+}

@@ -1,0 +1,239 @@
+// Tests whose an object is, which secrets count, and that runs exclude each other.
+import { mkdirSync, renameSync, rmSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { LEASE } from '../../../src/cli/apply/lock.ts'
+import { DRIVERS } from '../../../src/cli/apply/plan.ts'
+import { Stage } from '../security/stage.ts'
+import { resource, rule } from './samples.ts'
+
+vi.setConfig({ hookTimeout: 120_000 })
+const stage = new Stage()
+let serial = 0
+let folder = ''
+
+function save(name: string, ...texts: string[]): void {
+  mkdirSync(dirname(stage.path(`${folder}/${name}`)), { recursive: true })
+  stage.write(`${folder}/${name}`, texts.join(''))
+}
+
+async function apply(rest = '', code = 0): Promise<string> {
+  const outcome = await stage.run(`apply --secrets ~/secrets ~/${folder}/${rest}`)
+  expect(outcome.code, outcome.err).toBe(code)
+  return outcome.out + outcome.err
+}
+
+const record = (key: string, value: object) =>
+  stage.ok('produce __stratalog_apply --key-separator |', {
+    input: [`${key}|${JSON.stringify(value)}\n`],
+  })
+const secret = (password: string, metadata = {}, rest = {}) =>
+  `---\n${JSON.stringify({ apiVersion: 'v1', kind: 'Secret', metadata: { name: folder, ...metadata }, stringData: { password }, ...rest })}\n`
+const reader = (metadata = {}) =>
+  resource(
+    'User',
+    folder,
+    { password: { secretKeyRef: { name: folder, key: 'password' } } },
+    metadata,
+  )
+
+async function logIn(password: string): Promise<void> {
+  stage.write('word', password)
+  await stage.ok(`topic list --user ${folder} --password-file ~/word`)
+}
+
+function setLease(times: Partial<typeof LEASE>): void {
+  const before = { ...LEASE }
+  Object.assign(LEASE, times)
+  onTestFinished(() => void Object.assign(LEASE, before))
+}
+
+beforeAll(async () => {
+  await stage.init()
+  await stage.start()
+  await stage.ok('apply -', { input: [resource('Topic', 'orders')] })
+})
+beforeEach(() => void (folder = `set${++serial}`))
+afterAll(() => stage.close())
+
+test('files that get a name keep their objects, wherever they then move', async () => {
+  for (const name of ['stayer', 'leaver']) save(`${name}.yaml`, resource('User', name))
+  await apply()
+  rmSync(stage.path(`${folder}/leaver.yaml`))
+  save('stratalog.owner', '\ufeffshop\r\n')
+  await apply()
+  renameSync(stage.path(folder), stage.path((folder = 'moved')))
+  expect(await apply(' --check', 3)).toContain('user leaver is not in the files')
+  expect(await apply(' --prune --cluster any')).toContain('- user leaver')
+})
+
+test('files without a name are refused in another place', async () => {
+  save('one/a.yaml', resource('User', 'placed'))
+  await apply('one')
+  save('two/a.yaml', resource('User', 'placed'))
+  const [flags] = /--take-from \S+$/m.exec(await apply('two --prune', 2)) ?? []
+  await apply(`two ${flags}`)
+  await apply('one --check', 2)
+})
+
+test('a part of a set changes only its own resources', async () => {
+  save('stratalog.owner', 'parts')
+  save('a.yaml', resource('User', 'part', { acls: [rule('a', 'Read')] }))
+  save('b.yaml', resource('Acl', 'more', { principal: 'part', acls: [rule('b', 'Read')] }))
+  await apply()
+  save('a.yaml', resource('User', 'part', { acls: [] }))
+  expect(await apply('a.yaml --prune', 2)).toContain('whole set')
+  expect((await apply('a.yaml')).match(/Topic:\w/g)).toEqual(['Topic:a'])
+  await apply(' --check --prune')
+})
+
+test("another set may deny a user's access, but not add to its list", async () => {
+  const [kept, stale] = [rule('kept', 'Read'), rule('stale', 'Read')]
+  const grant = (...acls: object[]) =>
+    save('b.yaml', resource('Acl', 'x', { principal: 'lis', acls }))
+  grant(kept, stale, { ...rule('no', 'Read'), type: 'deny' })
+  await apply('b.yaml --owner old')
+  save('a.yaml', resource('User', 'lis', { acls: [kept] }))
+  await apply('a.yaml')
+  expect(await apply('a.yaml --check', 3)).toMatch(/stale .* old declares it/)
+  expect((await apply('a.yaml --take-from old')).match(/Topic:\w+/g)).toEqual(['Topic:stale'])
+  grant(rule('new', 'Read'))
+  expect(await apply('b.yaml --owner old', 2)).toContain("lists this principal's ACLs")
+  await apply('a.yaml --check')
+})
+
+test('two owners that an older version has recorded go on until one changes the object', async () => {
+  await stage.ok('topic create both')
+  for (const owner of ['main in east', 'west']) {
+    const claim = { type: 'topic', name: 'both', owner, parent: 'Topic/both', isOwn: false }
+    await record(JSON.stringify([owner, 'topic', 'both']), claim)
+  }
+  save('a.yaml', resource('Topic', 'both'))
+  expect(await apply(' --owner east --cluster main')).toMatch(/warning: .* belongs to west/)
+  save('a.yaml', resource('Topic', 'both', { partitions: 9 }))
+  await apply(' --owner east', 2)
+  await apply(' --owner east --take-from west')
+})
+
+test('a certificate works only while the files give its user one', async () => {
+  await stage.ok('secure client card --dir ~/secure')
+  for (const type of ['tls', 'scram-sha-512', 'tls-external', '']) {
+    save('a.yaml', type && resource('KafkaUser', 'card', { authentication: { type } }))
+    await apply(' --prune --yes')
+    const { code } = await stage.run('topic list --profile ~/secure/clients/card/profile.yaml')
+    expect(code === 0, type).toBe(type.startsWith('tls'))
+  }
+})
+
+test("an absent section of Strimzi's means none, and one of a User fails the check", async () => {
+  await stage.ok('user create bare')
+  for (const name of ['bare', 'CN=bare'])
+    await stage.ok(`acl grant ${name} --operation all --cluster`)
+  await stage.ok('quota alter --name user=bare --add consumer_byte_rate=5')
+  save('a.yaml', resource('User', 'bare'))
+  await apply()
+  await apply(' --check', 3)
+  save('a.yaml', resource('KafkaUser', 'bare'))
+  await apply()
+  expect(await stage.ok('export')).not.toContain('bare')
+})
+
+test('no file reaches the administrator by its name, or prunes one that it has adopted', async () => {
+  for (const type of ['tls', 'scram-sha-512']) {
+    save('a.yaml', resource('KafkaUser', 'admin', { authentication: { type } }))
+    expect(await apply('', 2)).toContain('all rights')
+  }
+  save('a.yaml', resource('User', 'admin'))
+  await apply()
+  save('a.yaml')
+  expect(await apply(' --prune --yes')).toContain('No changes')
+})
+
+test('namespaces need a choice, and a prune keeps to it', async () => {
+  save(
+    'a.yaml',
+    ...['dev', 'prod'].map((namespace) => resource('Topic', namespace, {}, { namespace })),
+  )
+  expect(await apply('', 2)).toContain('--namespace')
+  await apply(' --namespace dev,prod')
+  expect(await apply(' --namespace prod --prune --yes')).toContain('No changes')
+})
+
+test.each([
+  '$ANSIBLE_VAULT;1.1;AES256\n6162\n',
+  '\0GITCRYPT\0abc',
+  '{"data": "ENC[AES256_GCM,data:x]", "sops": {}}',
+  '',
+])('a file that holds %j deletes nothing', async (text) => {
+  save('a.yaml', resource('User', folder))
+  save('b.yaml', resource('Topic', folder))
+  await apply()
+  save('a.yaml', text)
+  expect(await apply(' --prune', 2)).toContain('a.yaml')
+})
+
+test('ciphertext and placeholders are no passwords', async () => {
+  for (const text of ['ENC[AES256_GCM,data:x]', '${PASSWORD}', '<path:kv/a#b>']) {
+    save('a.yaml', reader(), secret(text))
+    expect(await apply('', 2)).toContain('still encrypted')
+  }
+  save('a.yaml', reader(), secret('ENC[AES256_GCM,data:x]', {}, { sops: {} }))
+  save(`../secrets/${folder}/password`, 'plain')
+  await apply()
+  await logIn('plain')
+})
+
+test('a Secret counts only if it is sure to be of the chosen cluster', async () => {
+  const [dev, prod] = ['dev', 'prod'].map((name) => ({ labels: { 'strimzi.io/cluster': name } }))
+  save('a.yaml', reader(dev), reader(prod))
+  for (const texts of [[secret('dev')], [secret('dev'), secret('prod')], [secret('dev', dev)]]) {
+    save('b.yaml', ...texts)
+    await apply(' --cluster prod', 2)
+  }
+  save('c.yaml', secret('prod', prod))
+  await apply(' --cluster prod')
+  await logIn('prod')
+})
+
+test("a new user does not get another cluster's password", async () => {
+  save(`../secrets/${folder}/password`, 'staging')
+  save('a.yaml', resource('User', folder))
+  const [path = ''] = /secrets\/.*password$/m.exec(await apply()) ?? []
+  expect(stage.read(path)).not.toContain('staging')
+  await logIn(stage.read(path))
+  expect(stage.read(`secrets/${folder}/password`)).toBe('staging')
+})
+
+test('of simultaneous runs, one gets a disputed user and all get their own', async () => {
+  const codes = async (nameOf: (team: number) => string): Promise<number[]> => {
+    const runs = [1, 2, 3].map((team) =>
+      stage.run(`apply - --secrets ~/secrets --owner t${team}`, {
+        input: [resource('User', nameOf(team))],
+      }),
+    )
+    return (await Promise.all(runs)).map(({ code }) => code).sort()
+  }
+  expect(await codes(() => 'disputed')).toEqual([0, 2, 2])
+  expect(await codes((team) => `own${team}`)).toEqual([0, 0, 0])
+})
+
+test('the lock of a dead run expires', async () => {
+  setLease({ silenceMs: 500 })
+  await record('run dead', {})
+  save('a.yaml', resource('Topic', folder))
+  expect(await apply()).toContain('another run')
+  expect(await apply()).not.toContain('another run')
+})
+
+test('a run that has stalled writes nothing more', async () => {
+  const now = performance.now.bind(performance)
+  const write = DRIVERS.topic.write.bind(DRIVERS.topic)
+  vi.spyOn(DRIVERS.topic, 'write').mockImplementationOnce((...call) => {
+    vi.spyOn(performance, 'now').mockImplementation(() => now() + LEASE.holdMs)
+    return write(...call)
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+  save('a.yaml', resource('Topic', 'stalled'))
+  expect(await apply('', 1)).toContain('lost its lock')
+  expect(await stage.ok('topic list')).not.toContain('stalled')
+})
