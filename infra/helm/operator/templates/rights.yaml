@@ -5,6 +5,7 @@
 {{- /* The rules for removing finalizers. Takes the root, the kinds and the name of their binding. */}}
 {{- define "operator.finalizers" }}
   - { apiGroups: [stratalog.io], resources: [stratalogs, {{ index . 1 | join ", " }}], verbs: [list, watch] }
+  - { apiGroups: [stratalog.io], resources: [stratalogs], verbs: [get, patch] }
   - { apiGroups: [stratalog.io], resources: [topics, tables, schemas, links], verbs: [patch] }
   {{- if (first .).Values.strimzi }}
   - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics, kafkausers], verbs: [list, watch] }
@@ -41,7 +42,6 @@ metadata: { name: {{ quote .Release.Name }}, namespace: {{ quote .Release.Namesp
 {{- include "operator.grant" (list $ $prefix .) }}
 rules:
   {{- include "operator.finalizers" (list $ $kinds $finalizers) }}
-  - { apiGroups: [stratalog.io], resources: [stratalogs], verbs: [get] }
   - { apiGroups: [stratalog.io], resources: [stratalogs/status, {{ join "/status, " $kinds }}/status], verbs: [patch] }
   {{- if $.Values.strimzi }}
   - { apiGroups: [kafka.strimzi.io], resources: [kafkatopics/status, kafkausers/status], verbs: [patch] }
@@ -51,7 +51,7 @@ rules:
   - { apiGroups: [''], resources: [pods], verbs: [list, delete] }
   - { apiGroups: [''], resources: [pods/eviction, events], verbs: [create] }
   - { apiGroups: [''], resources: [persistentvolumeclaims], verbs: [list, patch, delete] }
-  - { apiGroups: [''], resources: [services, configmaps, serviceaccounts], verbs: &manage [list, create, update, delete] }
+  - { apiGroups: [''], resources: [services, configmaps, serviceaccounts], verbs: &manage [list, create, update, patch, delete] }
   - { apiGroups: [apps], resources: [statefulsets, deployments], verbs: *manage }
   - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: *manage }
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: *manage }
