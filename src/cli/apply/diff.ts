@@ -140,7 +140,9 @@ function diffDeclared(
       namespace: metadata.namespace,
     }
     const facts = { isOwn: isNew || wasOwn, id: state?.id, fingerprint, method }
-    return { type, name, owner: origin.owner, ...place, ...facts }
+    const isProvided = type === 'user' && (!!item.secret || own.some((one) => one.isProvided))
+    const marks = policy.owns && isProvided && { isProvided }
+    return { type, name, owner: origin.owner, ...place, ...facts, ...marks }
   })
   return { changes: [...changes.values()], claims }
 }

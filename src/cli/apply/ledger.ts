@@ -29,6 +29,7 @@ const CLAIM = z.object({
   id: z.string().optional(),
   fingerprint: z.string().optional(),
   method: z.enum(METHODS).optional(),
+  isProvided: z.boolean().optional(),
   cluster: z.string().optional(),
   namespace: z.string().optional(),
 })

@@ -86,6 +86,8 @@ export interface Claim extends Named {
   /** A short, slow hash of a secret that the cluster cannot confirm. */
   readonly fingerprint?: string | undefined
   readonly method?: Method | undefined
+  /** Marks a password that the operator has taken from a Secret. */
+  readonly isProvided?: boolean | undefined
   /** The resource's label and namespace, by which a run can select it. */
   readonly cluster?: string | undefined
   readonly namespace?: string | undefined
@@ -130,6 +132,8 @@ export interface Cluster {
   readonly confirmed?: Map<string, string>
   /** Runs before each batch of changes, and throws to end the run. */
   readonly demandLead?: () => void
+  /** Replaces the drivers of a plan. */
+  readonly driverOf?: (type: Type) => Driver
   /** Runs requests against the HTTP port, which is dialled only if it is needed. */
   http<Result>(work: (call: Call) => Promise<Result>): Promise<Result>
 }

@@ -48,6 +48,8 @@ export const DRIVERS: Readonly<Record<Type, Driver>> = {
   link: links,
 }
 
+const driverOf = (cluster: Cluster, type: Type): Driver => cluster.driverOf?.(type) ?? DRIVERS[type]
+
 /** Enough to notice a new secret. */
 const FINGERPRINT_BYTES = 4
 const NOWHERE: Origin = { owner: '', locate: () => '' }
@@ -97,7 +99,8 @@ async function observe(
     const names = new Map<string, Item | null>()
     for (const claim of recorded) if (claim.type === type) names.set(claim.name, null)
     for (const item of items) if (item.type === type) names.set(item.name, item)
-    for (const state of await DRIVERS[type].read(cluster, names)) states.set(keyOf(state), state)
+    for (const state of await driverOf(cluster, type).read(cluster, names))
+      states.set(keyOf(state), state)
   }
   const fingerprints = new Map<string, string>()
   const { clusterId } = await cluster.client.metadata([])
@@ -203,7 +206,7 @@ export async function makePlan(
     faults.push(faultOf(change, message, field))
   }
   for (const [type, changes] of Map.groupBy(difference.changes, ({ type }) => type))
-    await DRIVERS[type].check?.({ ...cluster, ...options, fail }, changes)
+    await driverOf(cluster, type).check?.({ ...cluster, ...options, fail }, changes)
   for (const { origin } of faults) faulty.add(origin)
   for (const change of difference.changes)
     if (change.resource !== undefined && !isUsed(change.resource)) refused.add(keyOf(change))
@@ -285,7 +288,7 @@ async function writeStages(
     for (const change of stage.filter(isSkipped)) fail(change, 'skipped after an error')
     const due = stage.filter((change) => !isSkipped(change))
     if (due[0] === undefined) continue
-    const driver = DRIVERS[due[0].type]
+    const driver = driverOf(cluster, due[0].type)
     const renewed = due.filter((change) => driver.renewsId?.(change))
     for (const change of renewed) ids.set(keyOf(change), undefined)
     await record(due)
