@@ -3,9 +3,10 @@
 //
 // The ledger remembers what a deleted resource had, so rights are revoked without a finalizer. Data
 // is deleted only while its resource is still there to say so, and only that needs one.
+import { isDeny, listsOf } from '../../../src/cli/apply/drivers/rights.ts'
 import { certificateUsers } from '../../../src/cli/apply/drivers/users.ts'
 import { API_VERSION, GROUP } from '../../../src/cli/apply/kinds.ts'
-import { readClaims } from '../../../src/cli/apply/ledger.ts'
+import { readLedger } from '../../../src/cli/apply/ledger.ts'
 import { keyOf, type Claim } from '../../../src/cli/apply/model.ts'
 import { carryOut, DRIVERS, labelOf, makePlan } from '../../../src/cli/apply/plan.ts'
 import type { Options, Plan } from '../../../src/cli/apply/plan.ts'
@@ -82,11 +83,16 @@ export class Application {
     const { kube, demandLead } = this.#context
     const { client } = connection
     const cluster = this.#cluster
-    const own = this.#listing.objects.filter((one) => this.#listing.homeOf(one) === cluster)
-    const claims = await readClaims(client)
+    const { claims } = await readLedger(client)
+    // The first of two resources gets an item. A restore changes their ages, but not the ledger.
+    const owners = new Set(claims.map(({ owner }) => owner))
+    const own = this.#listing.objects
+      .filter((one) => this.#listing.homeOf(one) === cluster)
+      .sort((a, b) => Number(owners.has(ownerOf(b))) - Number(owners.has(ownerOf(a))))
     const missing = new Missing(cluster, (await client.metadata([])).clusterId, claims)
     await missing.see(kube, own)
-    const isManaged = (one: Claim): boolean => one.type === 'user' && one.isOwn && !!claimantOf(one)
+    const isManaged = (one: Claim): boolean =>
+      one.type === 'user' && (one.isProvided ?? one.isOwn) && !!claimantOf(one)
     const home: Home = {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
@@ -104,7 +110,7 @@ export class Application {
     }
     await missing.record(kube)
 
-    const options = this.#optionsOf(own, missing)
+    const options = this.#optionsOf(own, missing, claims)
     const guarded = { ...connection, demandLead, driverOf: isolatedDriver }
     // Each attempt that fails leaves out at least one more resource or item.
     for (let isDone = false; !isDone;) {
@@ -154,19 +160,28 @@ export class Application {
     this.#provided.set(owner, isDue ? await provide(home, object, resource) : { resource })
   }
 
-  #optionsOf(own: readonly Reported[], missing: Missing): Options {
+  #optionsOf(own: readonly Reported[], missing: Missing, claims: readonly Claim[]): Options {
     const { objects, kinds, homeOf } = this.#listing
     const near = objects.filter((one) => (homeOf(one) ?? this.#cluster) === this.#cluster)
     // A mistake in a resource or in its label must not look like its deletion.
     const homeless = near.filter((one) => homeOf(one) === undefined)
     const undecided = new Set([...missing.names, ...[...handedOver(near), ...homeless].map(nameOf)])
     const doomed = new Map(own.filter(isDoomed).map((one) => [ownerOf(one), dataOf(one)]))
+    const claimsOf = Map.groupBy(claims, ({ owner }) => owner)
+    // A deny must outlast the grants beside it.
+    const isStuck = (claim: Claim): boolean =>
+      (isDeny(claim) ? (claimsOf.get(claim.owner) ?? []) : [claim]).some((one) =>
+        this.#stuck.has(keyOf(one)),
+      )
     return {
       covers: (claim) =>
         kinds.includes(claimantOf(claim).replace(/\/.*/, '')) &&
         !undecided.has(claimantOf(claim)) &&
         !this.#faults.has(claim.owner) &&
-        !this.#stuck.has(keyOf(claim)),
+        !isStuck(claim),
+      // No other resource may set the password of one that is missing or has a fault.
+      isSibling: (claim) => claimantOf(claim) !== '' && claim.type !== 'user',
+      prevails: true,
       owns: ({ type, name, owner }) =>
         DRIVERS[type].holdsData !== true || doomed.get(owner) === name,
       prunes: true,
@@ -175,7 +190,7 @@ export class Application {
     }
   }
 
-  /** Returns false if a Secret was refused. Its user's password would be lost, so nothing is done. */
+  /** Returns false if a Secret was refused. It then does nothing, or a password is lost. */
   async #attempt(connection: Connection, options: Options): Promise<boolean> {
     const { kube } = this.#context
     const sound = [...this.#provided].filter(([owner]) => !this.#faults.has(owner))
@@ -197,9 +212,19 @@ export class Application {
     return true
   }
 
-  #note({ faults, warnings, changes }: Plan, refusals: readonly Fault[]): void {
+  #note({ faults, warnings, changes, claims, excess }: Plan, refusals: readonly Fault[]): void {
     for (const fault of [...faults, ...refusals]) this.#blame(fault.origin.owner, textOf(fault))
     for (const fault of warnings) add(this.#warnings, fault.origin.owner, textOf(fault))
+    const owners = new Map(claims.map((one) => [keyOf(one), one.owner]))
+    for (const [one, why] of excess) {
+      const text = `${labelOf(one)} stays; ${why}`
+      const lists = listsOf(one)
+      const lister = lists.map((list) => owners.get(`list ${list}`)).find(Boolean)
+      const user = lists.map((list) => owners.get(list.replace(/^acl User:/, 'login '))).at(-1)
+      // A user without `acls` leaves its rights to others.
+      if (!lister && user && this.#provided.has(user)) add(this.#warnings, user, text)
+      else this.#fail(lister ?? '', text)
+    }
     for (const one of changes) {
       const text = `${one.item ? 'set' : 'deleted'} ${labelOf(one)}`
       add(this.#changes, one.resource?.origin.owner ?? '', text)

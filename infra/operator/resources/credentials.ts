@@ -55,7 +55,7 @@ export interface Provision {
   /** Whether `secret` must be written, which must come before any change of the user. */
   readonly isUnsaved?: boolean
   /** Why the credential is left as it is. The user's rights are applied all the same. */
-  readonly problem?: string
+  readonly problem?: string | null
   /** Replaces the message of a ready resource. */
   readonly note?: string
 }
@@ -168,9 +168,13 @@ async function belongsTo(home: Home, secret: KubeObject, object: Reported, user:
   return isOwnedBy(secret, object) || (isFree && (await hasLogin(home, secret, user)))
 }
 
-/** Returns why a user may get no certificate. A new key would undo the revocation of the old. */
-async function revocationOf(home: Home, user: string, secret: KubeObject | null) {
-  const subject = userPrincipal(await home.certificateUser(user))
+/** Returns why a user without a password is locked out. A new key would undo a revocation. */
+async function revocationOf(home: Home, resource: User, secret: KubeObject | null) {
+  const { user } = loginOf(resource)
+  const { authentication = 'external' } = resource.spec
+  const subject = userPrincipal(
+    authentication === 'external' ? user : await home.certificateUser(user),
+  )
   const remedy = commandLine('stratalog', 'user', 'admit', subject)
   if (home.revoked.has(subject)) return `${subject} is revoked until you run: ${remedy}`
   const leaf = leafOf(secret)
@@ -207,7 +211,8 @@ export async function provide(home: Home, object: Reported, resource: User): Pro
   if (user === home.user || user === 'gateway')
     throw new Error(`The user ${user} belongs to the cluster itself; choose another name`)
   if (resource.kind === 'User' && resource.spec.revoked) return { resource }
-  if (method === 'external' || password?.secretKeyRef?.name === name) return { resource }
+  if (method === 'external') return { resource, problem: await revocationOf(home, resource, null) }
+  if (password?.secretKeyRef?.name === name) return { resource }
   const secret = await home.kube.get(SECRET, name)
   const isForeign = secret !== null && !(await belongsTo(home, secret, object, user))
   if (password !== undefined)
@@ -232,7 +237,7 @@ export async function provide(home: Home, object: Reported, resource: User): Pro
   if (isForeign) return hold(`The Secret ${name} has another owner; delete it to get a certificate`)
   if (secret === null && home.missing.has(`Secret/${name}`))
     return hold(`The Secret ${name} is missing; restore it, or see the status of the Stratalog`)
-  const revocation = isPassword ? null : await revocationOf(home, user, secret)
+  const revocation = isPassword ? null : await revocationOf(home, resource, secret)
   if (revocation !== null) return hold(revocation)
   const planned = await secretOf(home, object, resource, secret)
   return { resource: isPassword ? withPassword(resource) : resource, ...planned }

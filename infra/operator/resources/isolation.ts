@@ -43,8 +43,7 @@ async function isolating<One extends Suspect, Result>(
       for (const one of groups.flat())
         culprits.set(one, `${labelOf(one)}: ${failure(error).message}`)
     }
-    // The driver orders the ACLs of one call, so that no deny is lifted before its allow.
-    const groups = Map.groupBy(all, (one) => one.resource ?? (one.type === 'acl' || one))
+    const groups = Map.groupBy(all, (one) => one.resource ?? one)
     await search([...groups.values()], cause)
     throw culprits.size > 0 ? new ItemsError(culprits, cause) : cause
   }

@@ -88,6 +88,19 @@ test('a user who is back, even with a mistake, is revoked by a deletion', async 
   await restore(backup.filter((one) => partOf(one) === 'others'))
 })
 
+test('a refused twin that comes back first does not get the user', async () => {
+  await create('User', 'twin', { userName: 'ann' })
+  await settled()
+  const [before, backup] = [await state(), lose()]
+  for (const isAnn of [false, true]) {
+    await restore(backup.filter(({ metadata }) => (metadata.name === 'ann') === isAnn))
+    await settled()
+    expect(await state()).toEqual(before)
+    expect(await verdict('User', 'twin')).toMatch(/^Failed/)
+  }
+  await kube.delete(named('User', 'twin'))
+})
+
 test('what never comes back is reported, until a person ends that one wait', async () => {
   await create('User', 'bare')
   for (const gone of ['first-gone', 'second-gone']) {

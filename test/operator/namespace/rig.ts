@@ -47,7 +47,9 @@ export async function verdict(kind: string, name: string): Promise<string> {
 export async function settled(): Promise<string> {
   await pass()
   const { writes } = api
+  const before = new Set(api.objects.values())
   await pass()
+  expect([...api.objects.values()].filter((one) => !before.has(one))).toEqual([])
   expect(api.writes).toBe(writes)
   return stage.ok('export')
 }

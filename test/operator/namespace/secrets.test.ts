@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { needSecret } from '../../../infra/operator/cluster/keys.ts'
 import { secretData, secretText } from '../../../infra/operator/kube.ts'
-import { rule } from '../../cli/apply/samples.ts'
+import { resource, rule } from '../../cli/apply/samples.ts'
 import { create, get, kube, logsIn, named, pass, settled, stage, useRig, verdict } from './rig.ts'
 
 useRig()
@@ -112,10 +112,33 @@ test("a resource gets neither another user's name nor a copy of its Secret", asy
   const { data = {} } = await needSecret(kube, 'holder')
   const copy = await kube.save({ ...named('Secret', 'copy'), data })
   await create('KafkaUser', 'copy', TLS)
-  await create('User', 'twin', { userName: 'holder', authentication: 'certificate' })
+  await create('User', 'twin', { userName: 'holder', authentication: 'certificate', acls: [] })
   await settled()
   expect(await get('Secret', 'copy')).toEqual(copy)
   expect(await verdict('KafkaUser', 'copy')).toMatch(/^Failed/)
   expect(await get('Secret', 'twin')).toBeNull()
   expect(await verdict('KafkaUser', 'holder')).toBe('Ready: In sync')
+})
+
+test('a certificate ends with its resource, and a user of files gets none', async () => {
+  const user = await create('KafkaUser', 'gone', TLS)
+  await stage.ok('apply -', {
+    input: [resource('User', 'filed', { authentication: 'certificate' })],
+  })
+  await create('KafkaUser', 'filed', TLS)
+  await settled()
+  expect(await get('Secret', 'filed')).toBeNull()
+  await kube.delete(user)
+  await settled()
+  expect(await stage.ok('user revoked')).toContain('Certificate:gone')
+})
+
+test("a provider's user reports its undeclared rights and its revocation", async () => {
+  await create('User', 'outside', { authentication: 'external' })
+  await stage.ok('acl grant outside --operation read --topic extra')
+  await settled()
+  expect(await verdict('User', 'outside')).toMatch(/^Ready: .*extra.* stays/)
+  await stage.ok('user revoke outside')
+  await settled()
+  expect(await verdict('User', 'outside')).toMatch(/^Failed: .*revoked/)
 })
