@@ -4,6 +4,7 @@
 // issuer gave it, and a valid signature. Deno checks host names, usages and constraints itself.
 import { Buffer } from 'node:buffer'
 import { X509Certificate, constants, verify } from 'node:crypto'
+import { verifyRare } from './rare-signatures.ts'
 
 const CHAIN_LENGTH_MAX = 16
 const SEQUENCE = 0x30
@@ -62,8 +63,9 @@ function parse(der: Uint8Array) {
   const isSignedBy = (issuer: X509Certificate): boolean => {
     if (digest === undefined || issuer.subject !== certificate.issuer) return false
     try {
-      const key = { key: issuer.publicKey, ...padding }
-      return verify(digest, body.whole, key, signature.content.subarray(1))
+      const bytes = signature.content.subarray(1)
+      const rare = digest && !padding ? verifyRare(digest, body.whole, issuer, bytes) : null
+      return rare ?? verify(digest, body.whole, { key: issuer.publicKey, ...padding }, bytes)
     } catch {
       // A CA of the same name can have another type of key.
       return false

@@ -24,7 +24,8 @@ export async function dial(
 ): Promise<Socket> {
   const { host, port } = address
   const name = isIP(host) === 0 ? { servername: host } : {}
-  if (tls) (await import('../../../adapters/tls/deno-guard.ts')).guardDenoTls()
+  if (tls && 'deno' in process.versions)
+    (await import('../../../adapters/tls/deno-guard.ts')).guardDenoTls()
   const socket =
     tls === undefined
       ? connect({ host, port })

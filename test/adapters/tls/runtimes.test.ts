@@ -51,9 +51,11 @@ const pinned = openssl('localhost', NAMED)
 const oldRoot = await asVersion1(await authority('old', null))
 const stranger = await authority('ca', null)
 const forgedIssuer = await asVersion1(await authority('issuing', ca))
+const LONG = '-newkey rsa:4608 -pkeyopt rsa_keygen_primes:4'
+const long = openssl('long', LONG)
 /** Deno cannot check its signature, so it is listed beside its CA. */
-const listed = openssl('listed', `${LEAF} -sha256`, p521)
-const anchors = chain(ca, rsa, p384, p521, ed25519, pinned, listed, oldRoot)
+const listed = openssl('listed', `${LEAF} ${PSS}`, long)
+const anchors = chain(ca, rsa, long, p384, p521, ed25519, pinned, listed, oldRoot)
 const caFile = folder.write('ca.pem', anchors.cert)
 const limited = (extension: string) => openssl('issuing', `${EC} -addext ${extension}`, rsa)
 const last = limited('basicConstraints=CA:TRUE,pathlen:0')
@@ -69,6 +71,9 @@ const VALID = {
   pss: openssl('server', `${LEAF} ${PSS}`, rsa),
   p384: openssl('server', `${LEAF} -sha384`, p384),
   p521: openssl('server', `${LEAF} -sha512`, p521),
+  'p521 with SHA-256': openssl('server', `${LEAF} -sha256`, p521),
+  'long rsa': openssl('server', LEAF, long),
+  'long rsa with SHA-384': openssl('server', `${LEAF} -sha384`, long),
   ed25519: openssl('server', LEAF, ed25519),
   pinned,
   listed,
@@ -80,6 +85,14 @@ const INVALID = {
   'of a forged version 1 issuer': await below(forgedIssuer),
   'of a namesake': await below(stranger),
   'of a namesake, padded': await below(stranger, forgedIssuer),
+  'of a namesake with long rsa, padded': chain(
+    openssl('server', LEAF, openssl('long', LONG)),
+    forgedIssuer,
+  ),
+  'of a namesake with p521, padded': chain(
+    openssl('server', LEAF, openssl('p521', EC.replace('256', '521'))),
+    forgedIssuer,
+  ),
   'of a server, padded': await below(await issue('issuing', ca), forgedIssuer),
   'too deep, padded': await below(await authority('deep', last), last, padding),
   'outside its names, padded': await below(

@@ -70,7 +70,8 @@ import_modules() {
     const modules = files.filter((file) => !/cli.main|threaded.thread|entry.workers/.test(file))
     for (const file of modules) await import('./' + file)
     const { dependencies } = JSON.parse(fs.readFileSync('package.json'))
-    delete dependencies['@noble/hashes'] // it has only submodules
+    delete dependencies['@noble/hashes'] // these have only submodules
+    delete dependencies['@noble/curves']
     for (const name in dependencies) await import(name)"
 }
 
