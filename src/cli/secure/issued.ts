@@ -42,9 +42,9 @@ export async function recordIssued(dir: string, client: string, next: string): P
     await replaceFile(join(folderOf(dir, client), `${one.serialNumber}.crt`), String(one))
 }
 
-/** Returns the paths of those copies. */
+/** Returns the paths of those copies. The path of a file has none. */
 export async function issuedFiles(dir: string, client: string): Promise<string[]> {
   const folder = folderOf(dir, client)
-  const names = existsSync(folder) ? await readdir(folder) : []
+  const names = /^(?!\.)[^/\\]+$/.test(client) && existsSync(folder) ? await readdir(folder) : []
   return names.filter((name) => name.endsWith('.crt')).map((name) => join(folder, name))
 }

@@ -79,7 +79,7 @@ test('the audit log has the key of a certificate that is used over HTTPS', async
 
 test('a revocation that may end nothing warns, and one that cannot is refused', async () => {
   expect((await stage.run('user revoke typo')).err).toContain('warning: User:typo had no')
-  expect((await stage.run(revoke('~/secure/broker-1/broker.pem'))).err).toContain('a new CA')
+  expect(await stage.fails(revoke('~/secure/broker-1/broker.pem'))).toContain('a new CA')
   const open = await startBroker({ memory: true })
   onTestFinished(() => open.close())
   const { err } = await runCli([

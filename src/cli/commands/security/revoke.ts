@@ -59,12 +59,16 @@ export const revocationCommands = (io: Io): Command[] => [
 ]
 
 /** Returns `Key:SHA256` for the first certificate of a PEM file. */
-async function keyOfCertificate(io: Io, path: string): Promise<string> {
+async function keyOfCertificate(path: string): Promise<string> {
   const certificate = await firstCertificate(path)
   if (certificate === null) throw new UsageError(`${path} has no certificate in PEM`)
   if (certificate.ca) throw new UsageError(`${path} begins with a CA; name a client's certificate`)
-  if (certificate.subjectAltName?.match(/DNS:|IP Address:/))
-    await io.err.write(`warning: ${path} names a host; as a server's, only a new CA ends it\n`)
+  if (certificate.subjectAltName?.match(/DNS:|IP Address:/)) {
+    throw new UsageError(
+      `${path} names a host, and only a new CA ends a server's certificate; ` +
+        `to end its logins as a client, revoke ${keyOf(certificate)}`,
+    )
+  }
   return keyOf(certificate)
 }
 
@@ -75,9 +79,8 @@ async function keysOf(
   name: string,
   { dir, replaced }: CertificateFlags,
 ): Promise<string[]> {
-  const read = (path: string): Promise<string> => keyOfCertificate(io, path)
   const path = join(dir, 'clients', name, 'client.pem')
-  const issued = await Promise.all((await issuedFiles(dir, name)).map(read))
+  const issued = await Promise.all((await issuedFiles(dir, name)).map(keyOfCertificate))
   if ((issued.length > 0 || existsSync(path)) && !isRecordWhole(dir)) {
     await io.err.write(
       `warning: ${dir} may lack certificates that an older version has issued; ` +
@@ -86,9 +89,11 @@ async function keysOf(
   }
   if (!existsSync(path)) {
     if (replaced) throw new UsageError(`--replaced needs a client, and there is no ${path}`)
-    return issued.length > 0 ? issued : [name.startsWith(KEY_PREFIX) ? name : await read(name)]
+    return issued.length > 0
+      ? issued
+      : [name.startsWith(KEY_PREFIX) ? name : await keyOfCertificate(name)]
   }
-  const current = await read(path)
+  const current = await keyOfCertificate(path)
   const earlier = issued.filter((key) => key !== current)
   if (!replaced) return [current, ...earlier]
   if (earlier.length > 0) return earlier

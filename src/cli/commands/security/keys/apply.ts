@@ -69,10 +69,10 @@ export async function applyKey(ports: Ports, options: ApplyOptions): Promise<App
   const wasClosed = (await raiseClosure(store, 'closing')) === 'closed'
   // After this, no put of plaintext succeeds and gateways use the key, so a listing misses nothing.
   await sleep(clock, NOTICE_MS)
-  let last = await pass(ports, options)
+  let last = await pass(ports, options, wasClosed)
   for (let count = 1; count < PASSES_MAX && !last.isSettled; count++) {
     if (count > 1) await sleep(clock, NOTICE_MS)
-    last = await pass(ports, options)
+    last = await pass(ports, options, wasClosed)
   }
   const closes = !wasClosed && !last.sawPlaintext
   if (closes) await raiseClosure(store, 'closed').then(() => sleep(clock, NOTICE_MS))
@@ -105,7 +105,7 @@ async function checkBrokers(ports: ArchivePorts, activeId: string): Promise<void
   )
 }
 
-async function pass(ports: Ports, options: ApplyOptions): Promise<Pass> {
+async function pass(ports: Ports, options: ApplyOptions, wasClosed: boolean): Promise<Pass> {
   const memory = new Semaphore({ unitsMax: MEMORY_BYTES, waitersMax: SCANS_MAX })
   const reasons: string[] = []
   const result = { left: 0, reasons, tableObjects: 0, isSettled: true, sawPlaintext: false }
@@ -118,6 +118,8 @@ async function pass(ports: Ports, options: ApplyOptions): Promise<Pass> {
       result.isSettled = false
       return 'a broker must drain it'
     }
+    if (isPlaintext && wasClosed && options.trustPlaintext !== true)
+      return 'it is plaintext in a closed bucket, so no broker has written it; delete it'
     if (isPlaintext && options.trustPlaintext !== true)
       return 'it is plaintext; add --trust-plaintext if it is from before encryption, or delete it'
     if (await memory.with(size, () => rewriteObject(ports, key, isPlaintext)))
