@@ -180,10 +180,11 @@ test("a user's Secret from a backup brings its password back", async () => {
 })
 
 test("a user's Secret logs in, at whichever request the operator was killed", async () => {
-  for (let limit = 20; limit < 40; limit++) {
+  // The first requests only list. The last round is not killed.
+  for (let limit = 24, calls = limit; calls >= limit - 1; limit++) {
     const name = `user-${limit}`
     const user = await create('User', name)
-    let calls = 0
+    calls = 0
     api.around = () => ++calls >= limit && Promise.reject(new Error('killed'))
     await pass().catch(String)
     api.around = () => null

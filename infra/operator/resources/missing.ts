@@ -5,7 +5,8 @@
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
 import type { Claim } from '../../../src/cli/apply/model.ts'
 import { DRIVERS } from '../../../src/cli/apply/plan.ts'
-import { SECRET } from '../cluster/keys.ts'
+import { CREATOR, SECRET } from '../cluster/keys.ts'
+import { secretsOf, type Stratalog } from '../cluster/spec.ts'
 import { isOwnedBy, type Kube } from '../kube.ts'
 import { announce, failure, type Reported } from '../status.ts'
 
@@ -38,9 +39,9 @@ export function missingText({ metadata: { name, namespace }, status }: Reported)
 export class Missing {
   readonly names: Set<string>
   readonly #life: string
-  #cluster: Reported
+  #cluster: Stratalog
 
-  constructor(cluster: Reported, clusterId: string | null, claims: readonly Claim[]) {
+  constructor(cluster: Stratalog, clusterId: string | null, claims: readonly Claim[]) {
     const { uid, annotations } = cluster.metadata
     this.#cluster = cluster
     this.#life = `${uid}.${clusterId}`
@@ -56,11 +57,20 @@ export class Missing {
 
   /** A Secret is back only once it has its new owner. Until then, Kubernetes may collect it. */
   async see(kube: Kube, objects: readonly Reported[]): Promise<void> {
-    for (const object of objects) {
-      const { name } = object.metadata
-      this.names.delete(`${object.kind}/${name}`)
-      const secret = this.names.has(`Secret/${name}`) && (await kube.get(SECRET, name))
-      if (secret && isOwnedBy(secret, object)) this.names.delete(`Secret/${name}`)
+    // An older operator has kept no list. A Stratalog that has made its own keys is no copy.
+    const { status, metadata } = this.#cluster
+    const keys = status?.['life'] ? null : await kube.get(SECRET, secretsOf(this.#cluster).admin)
+    if (keys && keys.metadata.annotations?.[CREATOR] === metadata.uid) this.names.clear()
+    const present = new Map(objects.map((one) => [`${one.kind}/${one.metadata.name}`, one]))
+    for (const name of present.keys()) this.names.delete(name)
+    for (const entry of this.names) {
+      const [kind, name = ''] = entry.split('/')
+      const users = [`User/${name}`, `KafkaUser/${name}`]
+      if (kind !== SECRET.kind || users.some((one) => this.names.has(one))) continue
+      const owners = users.flatMap((one) => present.get(one) ?? [])
+      const secret = await kube.get(SECRET, name)
+      if (owners.length === 0 || owners.some((one) => secret && isOwnedBy(secret, one)))
+        this.names.delete(entry)
     }
   }
 

@@ -88,6 +88,18 @@ test('a user who is back, even with a mistake, is revoked by a deletion', async 
   await restore(backup.filter((one) => partOf(one) === 'others'))
 })
 
+test('a user who is deleted during the upgrade of the operator is revoked', async () => {
+  const user = await create('User', 'late')
+  await settled()
+  const { uid = '' } = (await get('Stratalog', 'log'))?.metadata ?? {}
+  const annotations = { 'stratalog.io/created-for': uid }
+  await kube.save({ ...core('Secret'), metadata: { name: 'log-admin', annotations } })
+  await kube.patch(named('Stratalog', 'log'), { status: null })
+  await kube.delete(user)
+  await settled()
+  expect(await logsIn('late')).toBe(false)
+})
+
 test('a refused twin that comes back first does not get the user', async () => {
   await create('User', 'twin', { userName: 'ann' })
   await settled()
