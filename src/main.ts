@@ -21,8 +21,9 @@ import { OperatingError, UsageError } from './base/errors.ts'
 import { GiB } from './base/units.ts'
 import { VERSION } from './base/version.ts'
 import type { ValidationPorts } from './broker/append/prevalidator.ts'
-import { Broker, type BrokerPorts } from './broker/broker.ts'
+import { Broker, type BrokerOptions, type BrokerPorts } from './broker/broker.ts'
 import { createHttpApp, type HttpApp } from './broker/http/app.ts'
+import { preparesFounding } from './broker/member-options.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
@@ -188,45 +189,55 @@ async function assemble(
   // binds last, and scripts can take an open port as a sign of readiness.
   let http = isClustered || values.httpListen.port === 0 ? await listen() : null
   cleanups.push(() => http?.close())
-  const broker = await Broker.open(
-    {
-      ...ports,
-      disk,
-      diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
-      hashing: createHashing(),
-      validation: validationPorts(ports.clock, telemetry, cleanups),
-      icebergJobs: icebergJobs(ports.clock, telemetry, cleanups),
-      readUrl,
-      payloadTasks: payloadTasks(ports.clock, telemetry, cleanups),
-      schemaJobs: schemaJobs(ports.clock, telemetry, cleanups),
-      inspectMachine: () =>
-        inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
-      network: createNetwork(),
-      tlsNetwork: createNetwork,
-      ...tls?.ports,
+  const brokerPorts: BrokerPorts = {
+    ...ports,
+    disk,
+    diskEncryption: diskEncryption(keyring, settings, telemetry, options.signal),
+    hashing: createHashing(),
+    validation: validationPorts(ports.clock, telemetry, cleanups),
+    icebergJobs: icebergJobs(ports.clock, telemetry, cleanups),
+    readUrl,
+    payloadTasks: payloadTasks(ports.clock, telemetry, cleanups),
+    schemaJobs: schemaJobs(ports.clock, telemetry, cleanups),
+    inspectMachine: () =>
+      inspectMachine(values, options.memory === true ? null : dataDirectory, tls),
+    network: createNetwork(),
+    tlsNetwork: createNetwork,
+    ...tls?.ports,
+    telemetry,
+    logLevels: telemetry.logLevels,
+    openStores: values.usesStore ? open : null,
+    hasTableIndexes: async () => (await disk.list('tables')).some((name) => name.endsWith('.db')),
+    openTableEngine: tableEngine(options.memory === true ? null : dataDirectory, {
+      clock: ports.clock,
       telemetry,
-      logLevels: telemetry.logLevels,
-      openStores: values.usesStore ? open : null,
-      hasTableIndexes: async () => (await disk.list('tables')).some((name) => name.endsWith('.db')),
-      openTableEngine: tableEngine(options.memory === true ? null : dataDirectory, {
-        clock: ports.clock,
-        telemetry,
-        descriptors,
-      }),
-    },
-    {
-      settings,
-      dataDirectory,
-      clusterKey,
-      initialCredentials: readInitialCredentials(settings),
-      hostName: os.hostname(),
-      bootId: await readBootId(),
-      http: withHostName(advertisedHttp(values, http?.port)),
-      ...(options.signal && { signal: options.signal }),
-      ...(descriptors && { descriptors }),
-      onFailure: (error) => failure.resolve(error),
-    },
-  )
+      descriptors,
+    }),
+  }
+  const brokerOptions: BrokerOptions = {
+    settings,
+    dataDirectory,
+    clusterKey,
+    initialCredentials: readInitialCredentials(settings),
+    hostName: os.hostname(),
+    bootId: await readBootId(),
+    http: withHostName(advertisedHttp(values, http?.port)),
+    ...(options.signal && { signal: options.signal }),
+    ...(descriptors && { descriptors }),
+    onFailure: (error) => failure.resolve(error),
+  }
+  if (preparesFounding(values) && (isNew || values.restoreNumber > 0)) {
+    const { prepareFounding } = await import('./broker/history/founding.ts')
+    const [main] = await openStores({ ...values, mirrors: [] }, options, new StoreThread())
+    const raw = must(main, 'The main store is first').store
+    const store = encryptedStore(raw, keyring, { clock: ports.clock })
+    // The broker registers the same metrics again.
+    const own = createTelemetry({ level: options.logLevel ?? 'warn', processMetrics: false })
+    await prepareFounding({ ...brokerPorts, store, telemetry: own }, brokerOptions).finally(() =>
+      own.close(),
+    )
+  }
+  const broker = await Broker.open(brokerPorts, brokerOptions)
   cleanups.push(() => broker.close())
   app = servingApp(broker, { ports, stores, deps, guard: guardFor?.(broker) }, cleanups)
   http ??= await listen()

@@ -18,6 +18,14 @@ const otherFounders = ({ peers, nodeId }: BrokerSettings): PeerAddress[] =>
 export const hasPeers = (values: BrokerSettings): boolean =>
   otherFounders(values).length + values.join.length > 0
 
+/** Whether this broker runs history/founding.ts. A single one does so only to restore. */
+export const preparesFounding = (values: BrokerSettings): boolean =>
+  values.usesStore &&
+  values.storeUrl !== null &&
+  values.join.length === 0 &&
+  values.peers.every(({ id }) => id >= values.nodeId) &&
+  (hasPeers(values) || values.restoreNumber > 0)
+
 function listenerOf(options: BrokerOptions, stored: MemberState | null): MemberOptions['listener'] {
   const { hostName, clusterKey = null, settings } = options
   const { internal, internalTls } = settings.broker

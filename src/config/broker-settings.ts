@@ -84,6 +84,12 @@ const processSettings: readonly Setting[] = [
         .map(checkAddress)
         .find((fault) => fault !== null) ?? null,
   }),
+  int(
+    'cluster.restore',
+    0,
+    "Restores the store's cluster onto blank disks: 1 for its first restore, 2 for the second.",
+    { min: 0, max: 9999 },
+  ),
   string('cluster.key.file', null, 'File with the secret that brokers use to authenticate.', PATH),
   boolean(
     'kafka.environment.enable',

@@ -39,6 +39,7 @@ export interface BrokerSettings {
   readonly replacementDelayMs: number
   readonly metadataSnapshotBytes: number
   readonly forcedQuorumTerm: number
+  readonly restoreNumber: number
   readonly acceptsRecoveryLoss: boolean
   readonly clusterKeyFile: string | null
   /** Paths of PEM files. Either all are set or none. */
@@ -232,6 +233,7 @@ export const brokerValues = (
     metadataSnapshotBytes: number('metadata.log.max.record.bytes.between.snapshots'),
     acceptsRecoveryLoss: boolean('recovery.accept.loss'),
     forcedQuorumTerm: number('cluster.force.quorum.term'),
+    restoreNumber: number('cluster.restore'),
     clusterKeyFile: lookup('cluster.key.file'),
     internalTls: {
       cert: lookup('internal.tls.cert.file'),

@@ -184,6 +184,9 @@ const findConflict = (settings: BrokerSettings, read: SettingReader): string | n
   if (settings.groupSessionMinMs > settings.groupSessionMaxMs) {
     return 'Setting group.min.session.timeout.ms is larger than group.max.session.timeout.ms'
   }
+  if (settings.restoreNumber > 0 && (settings.storeUrl === null || !settings.usesStore)) {
+    return 'Setting cluster.restore needs tiered storage, and the bucket as --store (store.url)'
+  }
   const [first] = listeners
   const { host, port } = settings.httpListen
   if (port !== 0 && port === first?.port && host === first.host) {

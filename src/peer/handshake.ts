@@ -100,6 +100,9 @@ export class Handshake {
   }
 }
 
+const restoresOf = ({ clusterId, restores = 0 }: Hello): number =>
+  clusterId === null ? -1 : restores
+
 /** Decides whether two brokers may talk. Both sides reach the same decision. */
 function agree(ours: Hello, theirs: Hello): Agreement | OperatingError {
   const version = Math.min(ours.versionMax, theirs.versionMax)
@@ -115,6 +118,14 @@ function agree(ours: Hello, theirs: Hello): Agreement | OperatingError {
       'refused',
       `it belongs to cluster ${theirs.clusterId} and this broker to ${ours.clusterId}; correct ` +
         '--peer, --join or --cluster-id, or start the new broker with an empty data directory',
+    )
+  }
+  const [own, other] = [restoresOf(ours), restoresOf(theirs)]
+  if (own !== other && Math.min(own, other) >= 0) {
+    return new OperatingError(
+      'refused',
+      `the disk of broker ${(own < other ? ours : theirs).nodeId} is from before the cluster's ` +
+        'restore; start that broker with an empty data directory',
     )
   }
   if (ours.nodeId === theirs.nodeId) {

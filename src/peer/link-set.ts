@@ -36,6 +36,8 @@ export interface PeerNetworkOptions {
   readonly key: Uint8Array | null
   /** Returns null while the cluster is not known, which matches any cluster. */
   readonly clusterId: () => string | null
+  /** See `Hello.restores`. */
+  readonly restores?: () => number
   readonly addressOf: (id: number) => Address | null
   /** This process. Without it, the broker refuses no peer as replaced. */
   readonly process?: () => PeerProcess
@@ -78,7 +80,7 @@ export class LinkSet {
   readonly #onReset: (peerId: number) => void
   readonly #writer = new FrameWriter()
   readonly #links = new Set<Link>()
-  readonly #processes = new Processes()
+  #processes = new Processes()
   /** Inbound links that have not opened, oldest first. */
   readonly #handshaking = new Set<Link>()
   readonly #connecting = new Set<Cancel>()
@@ -174,6 +176,11 @@ export class LinkSet {
     this.#closeReplaced()
   }
 
+  forgetPeers(): void {
+    this.#processes = new Processes()
+    for (const link of this.#links) link.close()
+  }
+
   get #self(): PeerProcess {
     return this.#options.process?.() ?? ANONYMOUS
   }
@@ -262,6 +269,7 @@ export class LinkSet {
       nodeId: selfId,
       expectedId,
       clusterId: this.#clusterId(),
+      restores: this.#clusterId() === null ? 0 : (this.#options.restores?.() ?? 0),
       channel: isServed ? theirs.channel : (dial?.channel ?? ''),
       wallMs: clock.wallMs(),
     }

@@ -50,6 +50,8 @@ export interface Hello extends PeerProcess {
   readonly wallMs: number
   /** The highest broker epoch of the other side that the sender knows, or -1. */
   readonly yourEpoch: number
+  /** With a cluster id: the `cluster.restore` that began its metadata, 0, or -1 if not known. */
+  readonly restores?: number
 }
 
 /** The schema of `Hello`. */
@@ -64,6 +66,7 @@ export const HELLO: Schema<Hello> = schema('PeerHello', [
   ['incarnation', 'string', { tag: 0 }],
   ['brokerEpoch', 'int64', { tag: 1, default: -1 }],
   ['yourEpoch', 'int64', { tag: 2, default: -1 }],
+  ['restores', 'int32', { tag: 3, default: 0 }],
 ])
 
 /** The method key that cancels the call with the same id. No request follows its header. */

@@ -123,6 +123,11 @@ export class PeerNetwork implements Peers {
     this.#links.registered(id, process)
   }
 
+  /** Closes all links, and forgets the processes that they have shown. */
+  forgetPeers(): void {
+    this.#links.forgetPeers()
+  }
+
   /** Whether a link was reset and it is not yet known if that peer's process is gone. */
   get isProbing(): boolean {
     return this.#probes.size > 0

@@ -7,6 +7,7 @@ import { OperatingError, asError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
+import { ForeignBucketError } from './bucket/claim.ts'
 import type { TierStore } from './tier-context.ts'
 import type { Retryable, FailureBackoff } from './failure-backoff.ts'
 import { StoreHealth } from './store/failover.ts'
@@ -62,7 +63,7 @@ export class ClaimedStore implements TierStore, Retryable {
   readonly #layers: LayeredStore
   #claimed = false
   /** Why the bucket has refused this cluster. */
-  #refusal: string | null = null
+  #refusal: OperatingError | null = null
   #claiming: Promise<void> | null = null
 
   constructor(deps: ClaimedStoreDeps, { name, store }: NamedStore) {
@@ -79,7 +80,12 @@ export class ClaimedStore implements TierStore, Retryable {
 
   /** Why this broker cannot use the bucket, or null. `cluster status` shows it. */
   get fault(): string | null {
-    return this.#refusal ?? this.outage
+    return this.#refusal?.message ?? this.outage
+  }
+
+  /** Whether the bucket is known to have another owner. */
+  get isForeign(): boolean {
+    return this.#refusal instanceof ForeignBucketError
   }
 
   /** The store for objects that belong to no topic. */
@@ -132,7 +138,7 @@ export class ClaimedStore implements TierStore, Retryable {
     return this.#claimed
   }
 
-  /** Gives the claim up for a reason that another broker has found. Null ends the backoff. */
+  /** Gives the claim up for a reason that was found elsewhere. Null ends the backoff. */
   release(reason: OperatingError | null): void {
     if (reason !== null) this.#fail(reason)
     else if (!this.#claimed) this.#deps.backoff.reset(this)
@@ -140,7 +146,7 @@ export class ClaimedStore implements TierStore, Retryable {
 
   #fail(error: Error): void {
     this.#claimed = false
-    if (error instanceof OperatingError && error.kind === 'refused') this.#refusal = error.message
+    if (error instanceof OperatingError && error.kind === 'refused') this.#refusal = error
     this.#deps.backoff.recordFailure(this, error, { store: this.name })
   }
 

@@ -7,6 +7,8 @@ import { assert, must } from '../../src/base/assert.ts'
 import { OperatingError, asError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import { Broker } from '../../src/broker/broker.ts'
+import { prepareFounding } from '../../src/broker/history/founding.ts'
+import { preparesFounding } from '../../src/broker/member-options.ts'
 import '../sim/preload.ts'
 import type { BrokerOptions, BrokerPorts } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
@@ -93,6 +95,8 @@ export class Machine {
   mirrors: Readonly<Record<string, SimBucket>> = {}
   /** Cuts this machine alone off from its stores. It takes effect at once. */
   storeLoss: 'refusal' | 'silence' | null = null
+  /** Whether a start begins with `prepareFounding`, as that of a real process does. */
+  checksBucket = false
   wrapStore = (store: ObjectStore): ObjectStore => store
   clockOptions: SimClockOptions = {}
   brokerOptions: Partial<BrokerOptions> = {}
@@ -172,7 +176,10 @@ export class Machine {
       ...this.brokerOptions,
     }
     try {
-      const opened = Broker.open(this.#ports(process), options, this.extend)
+      const ports = this.#ports(process)
+      const open = (): Promise<Broker> => Broker.open(ports, options, this.extend)
+      const isFounder = this.checksBucket && preparesFounding(options.settings.broker)
+      const opened = isFounder ? this.#prepare(process, ports, options).then(open) : open()
       process.broker = (await Promise.race([opened, exited])) ?? null
       if (this.#process === process) this.#world.options.onStarted?.(this)
       if (process.abort.signal.aborted) await this.#close(process)
@@ -231,6 +238,13 @@ export class Machine {
     this.clock.wake()
     this.disk.wake()
     this.#world.network.wake(this.host)
+  }
+
+  #prepare(process: Process, ports: BrokerPorts, options: BrokerOptions): Promise<void> {
+    const raw = must(this.bucket, 'A founder has a bucket').connect()
+    const store = this.wrapStore(this.#guard(process, this.#losable(raw)))
+    const telemetry = new SimTelemetry((...line) => ports.telemetry.log(...line))
+    return prepareFounding({ ...ports, store, telemetry }, options)
   }
 
   #ports(process: Process): BrokerPorts {

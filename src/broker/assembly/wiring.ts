@@ -176,7 +176,10 @@ export async function wire(
       partitions.diskless?.loaded()?.slowProducers() ?? [],
       weaknessesOf(image(), peers.selfId, policy),
     )
-  const probes = new HealthProbes({ member, partitions, clock, settings, overdue, stuck, notices })
+  const probes = new HealthProbes(
+    { member, partitions, clock, settings, overdue, stuck, notices },
+    tiering?.tier.stores ?? [],
+  )
   const balancer = new Balancer({ member, partitions, settings, clock, disk: ports.disk })
   const failovers = watchFailovers(clock, member)
   const deps: ApiDeps = {

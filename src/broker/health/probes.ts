@@ -8,6 +8,7 @@ import type { Problem, Verdict } from '../../cluster/health/verdict.ts'
 import { brokersBehind, judge, PROBLEM_KINDS } from '../../cluster/health/verdict.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { SurveyorDeps } from './surveyor.ts'
 import { Surveyor } from './surveyor.ts'
 
@@ -16,6 +17,8 @@ const REUSE_MS = 250
 /** The gauges of a large cluster are refreshed less often, because a verdict visits everything. */
 const REUSE_MS_PER_PARTITION = 0.5
 const NO_CONTROLLER = 'the controller does not respond'
+/** It names no bucket, because the probes are public. */
+const FOREIGN_STORE = "a store belongs to another cluster; see 'stratalog cluster status'"
 
 /** The brokers to wait for, and the problems that explain some of them. */
 interface Delay {
@@ -51,6 +54,7 @@ function reasonOf({ behind, problems }: Delay, counts: (id: number) => boolean):
 /** Serves /syncz, /stopz and the gauges. Each probe returns the reason to wait, or null. */
 export class HealthProbes {
   readonly #deps: SurveyorDeps
+  readonly #stores: readonly ClaimedStore[]
   readonly #surveyor: Surveyor
   readonly #delay: () => Promise<Delay | null>
   #hasSeenAllInSync = false
@@ -64,7 +68,8 @@ export class HealthProbes {
   /** Brings the gauges up to date. It takes at most about a second. */
   readonly refreshGauges: () => Promise<void>
 
-  constructor(deps: SurveyorDeps) {
+  constructor(deps: SurveyorDeps, stores: readonly ClaimedStore[]) {
+    this.#stores = stores
     this.#deps = deps
     this.#surveyor = new Surveyor(deps)
     this.#delay = shared(
@@ -105,6 +110,7 @@ export class HealthProbes {
    */
   async whyNotSynced(): Promise<string | null> {
     const delay = await this.#delay()
+    if (this.#stores.some(({ isForeign }) => isForeign)) return FOREIGN_STORE
     if (delay === null) return NO_CONTROLLER
     this.#hasSeenAllInSync ||= delay.behind.length === 0
     return reasonOf(delay, (id) => !this.#hasSeenAllInSync || id === this.#deps.member.peers.selfId)

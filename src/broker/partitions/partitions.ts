@@ -7,7 +7,7 @@ import { Reader } from '../../base/reader.ts'
 import { offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
 import { sameBucketless } from '../../cluster/decide/bucketless.ts'
-import { forkEpochOf, storesAhead } from '../../cluster/decide/history.ts'
+import { forkEpochOf, regrowthOf, storesAhead } from '../../cluster/decide/history.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
@@ -471,6 +471,7 @@ export class Partitions {
     for (const id of topicsAmong(delta.scopedConfigs, Owner.rewinds)) this.#rewind(id, delta)
     const isGateMoved =
       archivesCompacted(delta.before) !== archivesCompacted(delta.image) ||
+      regrowthOf(delta.before).size !== regrowthOf(delta.image).size ||
       storesAhead(delta.before).join() !== storesAhead(delta.image).join()
     for (const id of delta.brokerConfigs || isGateMoved ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { HEALING_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
-import { AHEAD_ADVICE, storesAhead } from '../../cluster/decide/history.ts'
+import { AHEAD_ADVICE, regrowthOf, storesAhead } from '../../cluster/decide/history.ts'
 import { isDiskless, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { isCopy, roleOf, writeRefusal } from '../../cluster/links/state.ts'
@@ -143,9 +143,17 @@ function linkRules(image: ClusterImage, id: string): Pick<TopicRules, 'readOnly'
   return { readOnly, copied: undefined }
 }
 
+const REGROWING = {
+  code: ErrorCode.NOT_ENOUGH_REPLICAS,
+  message: 'The topic was restored, and waits for its replicas',
+  isCopy: false,
+  isDraining: false,
+}
+
 /** The rules of a topic's leaders. New records must not get the offsets of archived ones. */
 export function rulesIn(image: ClusterImage, id: string, values: TopicSettings): TopicRules {
   const rules = { ...topicRules(values), ...linkRules(image, id) }
+  if (regrowthOf(image).has(id)) return { ...rules, readOnly: rules.readOnly ?? REGROWING }
   const [store = MAIN_STORE] = values.stores
   if (rules.readOnly || !values.isArchiving || !storesAhead(image).includes(store)) return rules
   const message = `The store ${store} is ahead of this cluster's disks. ${AHEAD_ADVICE}`

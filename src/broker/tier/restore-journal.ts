@@ -9,6 +9,7 @@
 // The files are JSON. An encrypted directory encrypts those that end in .snap.
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
+import type { MemberState } from '../../cluster/member/member-state.ts'
 import { readFile, replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { PartitionNote } from '../../tier/bucket/restore-partition.ts'
@@ -75,6 +76,11 @@ export class RestoreJournal<Entry> {
   /** See `DataDirectory.recordLevel`. */
   recordLevel(): Promise<void> {
     return this.#directory.recordLevel()
+  }
+
+  /** Makes the directory that of a cluster's first member. */
+  saveMember(member: MemberState): Promise<void> {
+    return this.#directory.saveMember(this.#directory.clusterId, member)
   }
 
   /** Marks the directory as complete, and unlocks it. */

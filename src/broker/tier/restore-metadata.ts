@@ -6,6 +6,7 @@ import {
   QUEUE_FEATURE,
   TRANSACTION_FEATURE,
 } from '../../cluster/decide/features.ts'
+import { FOUNDERS, REGROWTH, regrowthOf } from '../../cluster/decide/history.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { inheritedRetryId } from '../../cluster/links/retries.ts'
 import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
@@ -43,7 +44,7 @@ const PRODUCER_IDS_SKIPPED = 1_000_000
 /** Mirrors have the producer ids of their sources, which skip 2^32 at each failover. */
 const MIRRORED_IDS_SKIPPED = 2 ** 42
 const RECORDS_PER_PROPOSAL = 500
-/** A single broker cannot meet a value above 1 for these settings. */
+/** A cluster cannot meet a value above its number of brokers for these settings. */
 const REPLICA_COUNTS: ReadonlySet<string> = new Set([
   'min.insync.replicas',
   'write.quorum',
@@ -56,16 +57,22 @@ export const isKept = (topic: TopicImage, found: ReadonlyMap<string, unknown>): 
   isRegistryTopic(topic) ||
   [...topic.partitions.keys()].some((index) => found.has(keyOf(topic.id, index)))
 
-/** Writes the metadata with this node as leader. */
+/** Writes the metadata with this node as leader. Topics regain up to `founders` replicas. */
 export async function writeMetadata(
   node: MetadataNode,
   image: ClusterImage,
   found: ReadonlyMap<string, RestoredPartition>,
   {
     nodeId,
+    founders,
     crypto,
     warn,
-  }: { readonly nodeId: number; readonly crypto: Crypto; readonly warn: (message: string) => void },
+  }: {
+    readonly nodeId: number
+    readonly founders: number
+    readonly crypto: Crypto
+    readonly warn: (message: string) => void
+  },
 ): Promise<void> {
   // Empty topics get new ids, so that a broker of the old life cannot archive under theirs.
   const ids = new Map<string, string>()
@@ -83,10 +90,11 @@ export async function writeMetadata(
   }
   const records = restoredModeRecords(image)
   for (const record of imageRecords(image)) {
-    const fitted = record.kind === 'config' ? fittedSetting(record, image, warn) : record
+    const fitted = record.kind === 'config' ? fittedSetting(record, image, founders, warn) : record
     const next = fitted && restoredRecord(fitted, ids, found, nodeId)
     if (next !== null) records.push(next)
   }
+  if (founders > 1) for (const one of regrowthRecords(image, ids, founders, warn)) records.push(one)
   for (const [old, value] of ids) {
     if (isHiddenTopic(image.topicById(old)?.name ?? '')) continue
     const name = SUCCESSOR_PROPERTY + old
@@ -125,20 +133,38 @@ export async function writeMetadata(
   }
 }
 
+function* regrowthRecords(
+  image: ClusterImage,
+  ids: ReadonlyMap<string, string>,
+  founders: number,
+  warn: (message: string) => void,
+): Generator<MetadataRecord> {
+  yield valueRecord(REGROWTH, FOUNDERS, founders)
+  for (const { id, name, partitions } of image.allTopics()) {
+    // The snapshot may be from a cluster that had not grown back yet.
+    let had = Number(regrowthOf(image).get(id) ?? 1)
+    for (const { replicas } of partitions.values()) had = Math.max(had, replicas.length)
+    if (had > founders) warn(`${name} gets ${founders} of its ${had} replicas; add the others`)
+    if (had > 1) yield valueRecord(REGROWTH, ids.get(id) ?? id, Math.min(had, founders))
+  }
+}
+
 type SettingRecord = MetadataRecord & { readonly kind: 'config' }
 
-/** Adapts a setting that one broker with one store cannot meet, and says so. Null drops it. */
+/** Adapts a setting that the founders with one store cannot meet, and says so. Null drops it. */
 function fittedSetting(
   record: SettingRecord,
   image: ClusterImage,
+  founders: number,
   warn: (message: string) => void,
 ): SettingRecord | null {
   const { name, value, ownerId } = record
   const owner = image.topicById(ownerId)?.name ?? 'the brokers'
   const setting = `${name}=${String(value)}`
-  if (REPLICA_COUNTS.has(name) && Number(value) > 1 && !image.isAlone) {
+  if (REPLICA_COUNTS.has(name) && Number(value) > founders && !image.isAlone) {
+    const brokers = founders === 1 ? 'one broker' : `${founders} brokers`
     const remedy = 'set it again after adding replicas'
-    warn(`Removed ${setting} from ${owner}: one broker cannot meet it; ${remedy}`)
+    warn(`Removed ${setting} from ${owner}: ${brokers} cannot meet it; ${remedy}`)
     return null
   }
   if (name === 'tier.ack.stores' && Number(value) > 1) {
@@ -175,6 +201,7 @@ function restoredRecord(
     case 'topic':
       return { ...record, topicId: idOf(record.topicId) }
     case 'config':
+      if (record.ownerId === REGROWTH) return null
       // The bucket has no credentials of links, so a restored mirror is an ordinary topic.
       if (Object.values(Owner).some((owner) => record.ownerId.startsWith(owner))) return null
       if (record.ownerId === PROPERTY_OWNER && record.name.startsWith(SUCCESSOR_PROPERTY)) {

@@ -16,6 +16,7 @@ import { leaderEpoch } from '../../base/units.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
+import { restoredState } from '../../cluster/member/member-state.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
 import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
 import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
@@ -105,6 +106,14 @@ export interface RestoreTarget extends RestoreOptions {
   readonly keyring?: Keyring | null
 }
 
+/** Makes a restore the start of a cluster. See history/founding.ts. */
+export interface Founding {
+  /** The number of brokers, this one included. */
+  readonly founders: number
+  /** Throws unless the restore may end this life. */
+  permit(owner: BucketOwner): Promise<void>
+}
+
 /** Summary of a completed restore. */
 export interface Restored {
   readonly clusterId: string
@@ -174,6 +183,7 @@ export async function restoreCluster(
   settings: Settings,
   tell: Warn,
   options: RestoreOptions = {},
+  founding?: Founding,
 ): Promise<Restored> {
   const { disk, store, crypto } = given
   const warnings = new Set<string>()
@@ -202,6 +212,7 @@ export async function restoreCluster(
       for (const message of entry.warnings) warn(message)
       if (entry.restored !== undefined) return entry.restored
     } else {
+      await founding?.permit(owner)
       const { work, ...prepared } = await prepare(given, owner, options, warn)
       tails = prepared.tails
       journal ??= await open()
@@ -211,7 +222,7 @@ export async function restoreCluster(
       await journal.savePlan(entry)
     }
     const { work, ...rest } = entry
-    const restoring = { ...rest, ...must(work, 'A plan has work'), tails, warn }
+    const restoring = { ...rest, ...must(work, 'A plan has work'), tails, warn, founding }
     const opened = must(journal, 'A plan is in a journal')
     const written = await writeDirectory(given, settings, opened, restoring)
     const restored = await report(given, restoring, written, warn)
@@ -353,7 +364,8 @@ async function report(
 }
 
 /** A restore that is under way. It has `tails` unless it continues an earlier attempt. */
-interface Restoring extends Work, Pick<Entry, 'life' | 'names'> {
+interface Restoring extends Work, Pick<Entry, 'life' | 'generation' | 'names'> {
+  readonly founding: Founding | undefined
   readonly tails: Tails | undefined
   readonly warn: Warn
 }
@@ -363,13 +375,14 @@ async function writeDirectory(
   given: RestorePorts,
   settings: Settings,
   journal: RestoreJournal<Entry>,
-  { snapshot, decisions, life, names, tails, warn }: Restoring,
+  { snapshot, decisions, life, generation: planned, names, tails, warn, founding }: Restoring,
 ): Promise<Written> {
   const { disk, notes } = journal
   const { store, crypto } = given
   const image = decodeSnapshot(snapshot.metadata)
   const plan = planOf(image, decisions)
-  const { generation } = await takeOver(store, crypto, life)
+  const { generation } = await takeOver(store, crypto, life, founding && planned)
+  const { founders = 1 } = founding ?? {}
   const { nodeId } = settings.broker
   const ports = { ...given, disk }
   await removeOthers(disk, '', (name) => name === 'topics/' || names.includes(name))
@@ -407,7 +420,8 @@ async function writeDirectory(
     onFailure: () => undefined,
   })
   try {
-    await writeMetadata(node, image, found, { nodeId, crypto, warn })
+    await writeMetadata(node, image, found, { nodeId, founders, crypto, warn })
+    if (founders > 1) await journal.saveMember(restoredState(settings.broker.internal, generation))
     // The snapshot may predate the registry's topic, which then has no gap to show the loss.
     const restores = { name: RESTORES_PROPERTY, value: String(generation) }
     await node.propose(

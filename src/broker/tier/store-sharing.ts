@@ -7,8 +7,10 @@
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { lacksStore } from '../../cluster/decide/bucketless.ts'
 import type { BrokerImage } from '../../cluster/image.ts'
+import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
+import { ForeignBucketError } from '../../tier/bucket/claim.ts'
 import { absentBrokers, exchangeMarkers, hasVisited } from '../../tier/bucket/presence.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { BucketClaims } from './bucket-claims.ts'
@@ -126,7 +128,10 @@ export class StoreSharing {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       if (bucket.hold === null) return
       bucket.hold = this.#failure = error.message
-      this.#report(error)
+      // No claim runs during a hold, so only this check can make the cluster unhealthy.
+      if (error instanceof ForeignBucketError || error instanceof MissingKeyError)
+        bucket.release(error)
+      else this.#report(error)
       return
     }
     if (this.#isClosed) return

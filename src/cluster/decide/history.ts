@@ -3,11 +3,13 @@
 //
 // An operator can adopt such a bucket. Each partition then gets an epoch above those of the other
 // history, and a fork: it continues after the bucket's end, as after a loss.
+//
+// A restore begins a history on one broker. The metadata then lists what has to grow back.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Link } from '../../tier/bucket/history-mark.ts'
 import type { Decision } from '../decision.ts'
-import { PROPERTY_OWNER, type ClusterImage } from '../image.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
 import { PRODUCER_ID_FLOOR, valueRecord } from '../links/state.ts'
 import type { MetadataRecord } from '../records.ts'
 import { HISTORY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
@@ -72,6 +74,14 @@ export const forkRemovalRecords = (image: ClusterImage, topicId: string): Metada
   Array.from(image.brokerConfigs(FORKS + topicId).keys(), (name) =>
     valueRecord(FORKS + topicId, name, null),
   )
+
+/** The owner of the records of `regrowthOf`. */
+export const REGROWTH = 'restore/regrowth'
+/** The entry of `regrowthOf` with the number of brokers that must register before any serves. */
+export const FOUNDERS = 'founders'
+
+/** The replicas that each restored topic needs before it takes writes, by topic id. */
+export const regrowthOf = (image: ClusterImage): ConfigMap => image.brokerConfigs(REGROWTH)
 
 /** A partition that another history has written to the bucket. */
 export interface Adopted {

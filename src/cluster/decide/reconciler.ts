@@ -1,13 +1,14 @@
 // The controller's periodic work. It completes interrupted failovers, runs the unclean elections
-// that topics allow, moves replicas off absent and draining brokers, grows internal topics,
-// separates replicas that share a host or rack, returns leadership to preferred leaders, and
-// finalizes features.
+// that topics allow, moves replicas off absent and draining brokers, grows internal and restored
+// topics, separates replicas that share a host or rack, returns leadership to preferred leaders,
+// and finalizes features.
 //
 // A pass visits every partition. It is skipped while its inputs equal those of the last pass that
 // found nothing to do. The state here is only a cache and timers, so a new controller needs none.
 import type { ControllerPolicy, Decision } from '../decision.ts'
 import { chunked, imageWith } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
+import { valueRecord } from '../links/state.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'
@@ -16,6 +17,7 @@ import { assignRecord, chosenPlan, grown, successorOf } from './moves/assignment
 import { canPreferredLead, lacksQuorum, uncleanEpoch } from './elections.ts'
 import { hasLiveLeader, leaderPicker, repairEpochs } from './epochs.ts'
 import { finalizeFeatures } from './features.ts'
+import { FOUNDERS, REGROWTH, regrowthOf } from './history.ts'
 import { replicasWanted } from './internal-topics.ts'
 import { Spreader } from './moves/spread.ts'
 
@@ -63,7 +65,9 @@ const repairAssignments = (
     // A partition without a leader cannot be copied, so it waits for its absent replicas.
     const isLed = hasLiveLeader(image, partition)
     const isLeaving = isLed ? isGone : isDraining
-    const size = Math.min(replicasWanted(image, topic, cluster), image.state.brokers.size)
+    const restored = Number(regrowthOf(image).get(topic.id) ?? 0)
+    const wanted = Math.max(restored, replicasWanted(image, topic, cluster))
+    const size = Math.min(wanted, image.state.brokers.size)
     const isShort = isLed && partition.replicas.length < size
     const plan = { topic, partition, replicas: partition.replicas }
     if (isShort || plan.replicas.some(isLeaving)) {
@@ -78,6 +82,17 @@ const repairAssignments = (
   })
   return records
 }
+
+/** Removes the entries of a restore that are fulfilled, or whose topic is gone. */
+const endRegrowth = (image: ClusterImage): MetadataRecord[] =>
+  [...regrowthOf(image)].flatMap(([name, value]) => {
+    const { size } = image.state.brokers
+    const partitions = [...(image.topicById(name)?.partitions.values() ?? [])]
+    const counts = name === FOUNDERS ? [size] : partitions.map(({ copyset }) => copyset.length)
+    // A broker may have been removed since all founders were there.
+    const wanted = Math.min(Number(value), regrowthOf(image).has(FOUNDERS) ? Infinity : size)
+    return counts.every((count) => count >= wanted) ? valueRecord(REGROWTH, name, null) : []
+  })
 
 const preferredElections = (image: ClusterImage, due: ReadonlySet<number>): MetadataRecord[] => {
   const records: MetadataRecord[] = []
@@ -133,6 +148,7 @@ export class Reconciler {
       next = imageWith(next, added)
       records = records.concat(added)
     }
+    records = records.concat(endRegrowth(image))
     if (records.length === 0) this.#idleInputs = inputs
     return records
   }

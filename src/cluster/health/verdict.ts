@@ -3,6 +3,7 @@
 // functions are pure. Each problem is a plain sentence with the action to take.
 import { lacksStore } from '../decide/bucketless.ts'
 import { hasLevel, HEALING_LEVEL } from '../decide/features.ts'
+import { regrowthOf } from '../decide/history.ts'
 import type { ClusterImage } from '../image.ts'
 import { VOTERS, VOTERS_MAX } from '../decide/voter-plan.ts'
 import { spreadCheck } from '../placement/placer.ts'
@@ -110,6 +111,7 @@ export function judge(survey: Survey): Verdict {
     ...quorumProblems(survey),
     ...survey.image.brokers().flatMap(({ id }) => brokerProblems(survey, id, ailing)),
     ...stateProblems(ailing),
+    ...restoreProblems(survey.image, partitions),
     ...transactionProblems(survey),
     ...indexProblems(survey),
     ...noticedProblems(survey),
@@ -206,6 +208,14 @@ function stateProblems(ailing: readonly PartitionHealth[]): Problem[] {
   })
 }
 
+function restoreProblems(image: ClusterImage, all: readonly PartitionHealth[]): Problem[] {
+  const regrowth = regrowthOf(image)
+  const some = all.filter(({ topic }) => regrowth.has(topic.id))
+  const text = `${some.length} restored partition(s) are still being copied`
+  const advice = STATE_ADVICE['read-only']
+  return some.length === 0 ? [] : [problem('read-only', { text, advice }, some)]
+}
+
 function transactionProblems({ reports }: Survey): Problem[] {
   return [...reports].flatMap(([broker, { overdue = null }]) => {
     if (overdue === null) return []
@@ -296,5 +306,6 @@ export function brokersBehind({ survey, partitions }: Verdict): number[] {
   if (hasVacancy && staying.length >= VOTERS)
     for (const { id } of staying) if (!voters.includes(id)) behind.add(id)
   for (const health of partitions) for (const id of health.awaited) behind.add(id)
+  if (regrowthOf(image).size > 0) for (const { id } of staying) behind.add(id)
   return [...behind].sort((a, b) => a - b)
 }

@@ -67,6 +67,10 @@ export class AddressBook {
     return this.isMember ? store.clusterId : (clusterId ?? '')
   }
 
+  get restores(): number {
+    return this.#state.restores ?? 0
+  }
+
   peers(): BrokerProcess[] {
     return [...this.#peers.values()]
   }
@@ -126,8 +130,8 @@ export class AddressBook {
   }
 
   /** Makes the directory part of a cluster of several brokers, for good. */
-  enter(clusterId: string, founders: readonly Founder[]): Promise<void> {
-    this.#state = { ...this.#state, founders }
+  enter(clusterId: string, founders: readonly Founder[], restores = 0): Promise<void> {
+    this.#state = { ...this.#state, founders, ...(restores > 0 && { restores }) }
     return this.#write(clusterId)
   }
 

@@ -77,6 +77,7 @@ export class Admission {
       peers: book.peers(),
       controllerId: this.#admitter.controllerId(),
       isDiskStale,
+      restores: book.restores,
     }
   }
 

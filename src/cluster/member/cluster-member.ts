@@ -20,6 +20,7 @@ import { isSoleVoter } from '../../raft/quorum.ts'
 import type { ControllerApi } from '../controller-api.ts'
 import { Controller } from '../controller.ts'
 import { SUPPORTED_FEATURES, featureFault } from '../decide/features.ts'
+import { FOUNDERS, regrowthOf } from '../decide/history.ts'
 import type { BrokerIdentity } from '../decision.ts'
 import type { ImageDelta } from '../image-delta.ts'
 import { imageDelta } from '../image-delta.ts'
@@ -33,7 +34,7 @@ import { Conditions } from './conditions.ts'
 import type { MemberContext, MemberOptions, MemberPorts } from './context.ts'
 import { ControllerSearch } from './controller-search.ts'
 import { awaitOtherController } from './damaged-log.ts'
-import { Discovery } from './discovery.ts'
+import { Discovery, REMIND_MS } from './discovery.ts'
 import { DiskWitness } from './disk-witness.ts'
 import { ControllerService } from './forward/controller-service.ts'
 import { Forwarder, isTransient } from './forward/forwarder.ts'
@@ -84,6 +85,7 @@ export class ClusterMember {
       selfId: options.nodeId,
       key: options.key,
       clusterId: () => (this.#book.clusterId === '' ? null : this.#book.clusterId),
+      restores: () => (this.#book.isMember ? this.#book.restores : -1),
       addressOf: (id) => this.#book.addressOf(id),
       process: () => ({
         incarnation: this.incarnation,
@@ -197,7 +199,11 @@ export class ClusterMember {
    */
   async open(): Promise<void> {
     const { clock, options, signal } = this.#context
-    await this.#startRaft(await this.#enter())
+    const { restores } = this.#book
+    const log = await this.#enter()
+    // While it was blank, this broker may have met survivors of the cluster before the restore.
+    if (this.#book.restores !== restores) this.#network.forgetPeers()
+    await this.#startRaft(log)
     while (this.isClustered && !this.isController) {
       try {
         await this.catchUp(clock.monotonicMs() + options.sessionMs)
@@ -221,6 +227,12 @@ export class ClusterMember {
     }
   }
 
+  /** Replaces `open` for a blank broker that only asks its peers. It does not touch the disk. */
+  async wouldFound(): Promise<boolean> {
+    await this.#listen(false)
+    return this.#discovery.wouldFound()
+  }
+
   /** Resolves once the image has all that was committed before the call. Throws `retry`. */
   async catchUp(deadlineMs: number): Promise<void> {
     if (!this.isClustered) return
@@ -234,9 +246,16 @@ export class ClusterMember {
 
   /** Registers this process, opens new epochs for its partitions and unfences it. */
   async register(profile: BrokerProfile): Promise<void> {
-    const { conditions, options } = this.#context
+    const { conditions, options, signal, telemetry } = this.#context
     const { hasRegistered, founders } = this.#book.state
     await this.#running.registration.register(profile)
+    // New topics would get too few replicas.
+    const hasFounders = (): boolean => !regrowthOf(this.image()).has(FOUNDERS)
+    while (!hasFounders() && !(await conditions.wait(hasFounders, REMIND_MS))) {
+      signal.throwIfAborted()
+      const advice = 'start every listed broker; a restored cluster needs all of them'
+      telemetry.log('warn', 'waiting for other brokers', { advice })
+    }
     if (hasRegistered || founders.length === 0 || this.image().topicCount > 0) return
     const { finalizesFeatures, votersMax } = options.policy.cluster()
     const isComplete = (): boolean =>
@@ -299,12 +318,6 @@ export class ClusterMember {
     let log = await this.#openLog()
     const expectsNoPeers = !book.isClustered && options.listed.length + options.join.length === 0
     await this.#listen(expectsNoPeers)
-    new Admission(this.#context, book, {
-      controllerId: () => this.controllerId,
-      hasForgotten: (hello) =>
-        !hello.isRunning && this.#parts?.steward.isBehindAcknowledged(hello) === true,
-      admit: (hello) => this.#parts?.steward.admit(hello),
-    }).start()
     if (expectsNoPeers) return log
     if (lastIndexOf(log) > 0 && options.forcedTerm === log.recovered.hardState.term) {
       telemetry.log('warn', 'forcing a quorum of this broker alone', {
@@ -394,6 +407,12 @@ export class ClusterMember {
       mayMove,
     })
     await this.#book.update({ listen, advertised })
+    new Admission(this.#context, this.#book, {
+      controllerId: () => this.controllerId,
+      hasForgotten: (hello) =>
+        !hello.isRunning && this.#parts?.steward.isBehindAcknowledged(hello) === true,
+      admit: (hello) => this.#parts?.steward.admit(hello),
+    }).start()
   }
 
   async #startRaft(log: StoredLog): Promise<void> {

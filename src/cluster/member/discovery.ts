@@ -86,7 +86,7 @@ export class Discovery {
       if (member !== undefined && !needsPeers && !this.#book.isClustered)
         throw outdatedDirectory(member.sender.id)
       if (member !== undefined && !this.#book.isMember)
-        await this.#book.enter(member.clusterId, member.founders)
+        await this.#book.enter(member.clusterId, member.founders, member.restores)
       if (welcomes.some(({ isDiskStale }) => isDiskStale)) return 'stale'
       const misses = errors.filter((error) => isMiss(error, options.nodeId)).length
       if (!needsPeers && this.#book.isClustered) {
@@ -106,6 +106,23 @@ export class Discovery {
       // One peer with a broken resolver must not keep out a broker that most others can dial.
       const isWelcome = welcomes.filter(({ isMember }) => isMember).length > misses
       if (this.#book.isMember ? isWelcome : await this.#tryFounding(round)) return 'accepted'
+      if (clock.monotonicMs() >= remindMs) {
+        remindMs = clock.monotonicMs() + REMIND_MS
+        this.#logWait(log, round)
+      }
+      await sleep(clock, backoffMs(attempt, BACKOFF), signal)
+    }
+  }
+
+  /** Resolves to true once a blank broker could found a cluster, or to false if a peer has one. */
+  async wouldFound(): Promise<boolean> {
+    const { clock, signal, options } = this.#context
+    const log = { voters: [], term: 0, lastIndex: 0, isRunning: false }
+    let remindMs = clock.monotonicMs() + 2 * options.sessionMs
+    for (let attempt = 1; ; attempt++) {
+      const round = await this.greet(log)
+      if (round.welcomes.some(({ isMember }) => isMember)) return false
+      if (this.#mayFound(round)) return true
       if (clock.monotonicMs() >= remindMs) {
         remindMs = clock.monotonicMs() + REMIND_MS
         this.#logWait(log, round)
@@ -175,18 +192,27 @@ export class Discovery {
       [sender, ...peers].find((peer) => peer.id === controllerId) ?? this.#controller
   }
 
-  async #tryFounding({ welcomes, errors }: Round): Promise<boolean> {
-    const { options, crypto, telemetry } = this.#context
-    const book = this.#book
+  /** Whether this broker is the lowest of a list on which all listed brokers agree. */
+  #mayFound({ welcomes, errors }: Round): boolean {
+    const { nodeId } = this.#context.options
     const ids = listedIds(this.#context)
     // A listed broker that was given --join has no list of its own, and takes any cluster.
-    const agreeing = welcomes.filter(
+    const agree = welcomes.every(
       ({ listed }) => listed.length === 1 || listed.join() === ids.join(),
     )
-    const all = [book.self, ...agreeing.map(({ sender }) => sender)].sort((a, b) => a.id - b.id)
-    const isUnanimous = errors.length === 0 && all.map(({ id }) => id).join() === ids.join()
-    if (!isUnanimous || ids.length === 1 || ids[0] !== options.nodeId) return false
-    const given = [book, ...agreeing].find(({ clusterId }) => clusterId !== '')
+    const all = [nodeId, ...welcomes.map(({ sender }) => sender.id)].sort((a, b) => a - b)
+    const isUnanimous = agree && errors.length === 0 && all.join() === ids.join()
+    return isUnanimous && ids.length > 1 && ids[0] === nodeId
+  }
+
+  async #tryFounding(round: Round): Promise<boolean> {
+    if (!this.#mayFound(round)) return false
+    const { crypto, telemetry } = this.#context
+    const { welcomes } = round
+    const book = this.#book
+    const ids = listedIds(this.#context)
+    const all = [book.self, ...welcomes.map(({ sender }) => sender)].sort((a, b) => a.id - b.id)
+    const given = [book, ...welcomes].find(({ clusterId }) => clusterId !== '')
     const voters = all.slice(0, all.length < VOTERS ? 1 : VOTERS)
     for (const { id, host, port } of all) book.put({ id, host, port })
     await book.enter(

@@ -40,6 +40,8 @@ export interface MemberState {
   readonly discardsLog: boolean
   /** The metadata log had a torn tail and has not caught up since. */
   readonly isLogUnproven?: boolean
+  /** The `cluster.restore` that began this metadata log, if any. The cluster id stays the same. */
+  readonly restores?: number
 }
 
 /** Stores the member state. */
@@ -62,6 +64,12 @@ const SAMPLE: MemberState = {
   hasRegistered: false,
   discardsLog: false,
 }
+
+/** The state of a restored broker that expects the other founders. */
+export const restoredState = (
+  { listen, advertised }: Pick<MemberState, 'listen' | 'advertised'>,
+  restores: number,
+): MemberState => ({ ...SAMPLE, founders: [], peers: [], listen, advertised, restores })
 
 function hasShape(value: unknown, sample: unknown): boolean {
   if (Array.isArray(sample))

@@ -54,6 +54,8 @@ export interface Welcome {
   readonly controllerId: number
   /** The caller's disk is older than one that the responder has seen. */
   readonly isDiskStale: boolean
+  /** See `MemberState.restores`. */
+  readonly restores?: number
 }
 
 /** Introduces a broker. Throws DUPLICATE_BROKER_REGISTRATION if another process has its id. */
@@ -74,6 +76,7 @@ export const HELLO: PeerMethod<Hello, Welcome> = peerMethod(
     ['peers', '[]struct', { fields: PEER }],
     ['controllerId', 'int32'],
     ['isDiskStale', 'bool'],
+    ['restores', 'int32', { tag: 0, default: 0 }],
   ],
 )
 

@@ -217,18 +217,22 @@ export async function claimBucket(
 const isEarlier = (owner: BucketOwner, local: LocalLife): boolean =>
   owner.clusterId === local.clusterId && local.life !== null && owner.generation < local.generation
 
+/** The bucket belongs to another cluster, or to another life of this one. */
+export class ForeignBucketError extends OperatingError {}
+
 /** Throws `refused` unless `owner` matches the local cluster and life. */
 export function checkOwner(url: string, owner: BucketOwner, local: LocalLife): void {
   if (owner.clusterId !== local.clusterId) {
-    throw new OperatingError(
+    throw new ForeignBucketError(
       'refused',
       `Cannot use ${url}: it belongs to cluster ${owner.clusterId}, not to ${local.clusterId}; ` +
         'give --store another bucket or prefix, or bring that cluster back with ' +
-        `"stratalog tier restore --store ${url} --data-dir DIR"`,
+        `"stratalog tier restore --store ${url} --data-dir DIR", or on blank disks with the ` +
+        `setting cluster.restore=${owner.generation + 1}`,
     )
   }
   if (local.life !== null && owner.life !== local.life) {
-    throw new OperatingError(
+    throw new ForeignBucketError(
       'refused',
       `Cannot archive to ${url}: cluster ${local.clusterId} was restored from it elsewhere and ` +
         'now runs there; stop this one, or give it another bucket',
@@ -236,11 +240,15 @@ export function checkOwner(url: string, owner: BucketOwner, local: LocalLife): v
   }
 }
 
-/** Starts a new life of the bucket's cluster, which fences the old one. It is safe to repeat. */
+/**
+ * Starts a new life of the bucket's cluster, which fences the old one. It is safe to repeat. With
+ * `generation`, it throws `refused` unless the new life gets that one.
+ */
 export async function takeOver(
   store: ObjectStore,
   crypto: Crypto,
   life: string = newLifeId(crypto),
+  generation?: number,
 ): Promise<BucketOwner> {
   const found = await store.get(CLUSTER_KEY)
   if (found === null) {
@@ -253,6 +261,10 @@ export async function takeOver(
   const before = ownerOf(store, found.bytes)
   if (before.life === life) return before
   const owner = { ...before, life, generation: before.generation + 1 }
+  if (owner.generation !== (generation ?? owner.generation)) {
+    const text = `Cannot restore from ${store.traits.url}: another restore has come first`
+    throw new OperatingError('refused', text)
+  }
   const condition = { kind: 'match', token: found.token } as const
   const result = await store.put(CLUSTER_KEY, encodeOwner(owner), { condition })
   if (result.outcome === 'ok') return owner
