@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
 # Checks the format of all Terraform files, validates the AWS examples, and tests the AWS module
-# with a mocked provider. Needs micromamba. TERRAFORM_VERSION selects another Terraform.
+# with a mocked provider. It follows the README of the two regions on loopback.
+# Needs micromamba. TERRAFORM_VERSION selects another Terraform.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/tools.sh"
+source "$lane_dir/../support/vitest.sh"
+
+check_tests test/lanes/terraform/two-regions.test.ts
 
 if ! terraform_tools aws http; then
   skip terraform 'terraform cannot be installed'
