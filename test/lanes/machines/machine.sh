@@ -81,4 +81,6 @@ destroy() {
   rm -rf "$home"
 }
 
+erase() { rm -f "$WORK/disk-$id"; }
+
 "$action" "$@"

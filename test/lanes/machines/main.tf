@@ -54,10 +54,20 @@ resource "terraform_data" "objects" {
   }
 }
 
+resource "terraform_data" "disk" {
+  for_each = module.common.brokers
+  input    = var.machine_command
+
+  provisioner "local-exec" {
+    when    = destroy
+    command = "${self.input} erase ${each.key}"
+  }
+}
+
 resource "terraform_data" "broker" {
   for_each   = module.common.brokers
   input      = var.machine_command
-  depends_on = [terraform_data.objects]
+  depends_on = [terraform_data.objects, terraform_data.disk]
 
   provisioner "local-exec" {
     command     = "${self.input} create ${each.key}"

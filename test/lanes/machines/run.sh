@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Applies terraform/common to three Debian machines with systemd, then upgrades and replaces them
-# under load. `--long` adds failed updates, certificates, a reboot, growth, a larger disk and
+# under load. It restores another cluster with the commands of terraform/README.md.
+# `--long` adds failed updates, certificates, a reboot, growth, a larger disk and
 # the gateway's unit. Needs the git history, apt, micromamba, loop devices, overlayfs and cgroup v2, and all
 # that isolate.sh lists.
 # shellcheck source=/dev/null disable=SC2154

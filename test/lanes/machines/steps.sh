@@ -45,10 +45,10 @@ variable() { echo "$1 = $2" >"$1.auto.tfvars"; }
 apply() { sleep 1 && terraform apply -no-color -auto-approve "$@" >/dev/null && sleep 1; }
 secure_init() { stratalog secure init --broker=broker-{1,2,3}.lane.internal "$@" >/dev/null; }
 
-# Makes the current folder a root module for the release $1.
+# Makes the current folder a root module for the release $1. Further flags go to `secure init`.
 configure() {
   cp "$here/main.tf" ../terraform/common/contract/*.tf .
-  secure_init --dir secure
+  secure_init --dir secure "${@:2}"
   variable name '"lane"'
   variable region '"here"'
   variable release "\"$1\""

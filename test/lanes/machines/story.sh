@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The life of one cluster, under load from librdkafka. run.sh starts it in new namespaces.
-# It begins on the older release. With --new, it only founds a cluster on the current one.
+# It begins on the older release. With --new, it founds and restores a cluster on the current one.
 # shellcheck source=test/lanes/machines/steps.sh
 source "$(dirname "$0")/steps.sh"
 [ "$$" = 1 ] && mkdir "$WORK/cluster" && cd "$WORK/cluster" || exit 1
@@ -69,7 +69,7 @@ founding() {
   mkdir -m 777 "$WORK/bucket"
   # An encrypted cloud disk can start with random bytes.
   openssl enc -aes-128-ctr -K 00 -iv 00 -in <(head -c 8M /dev/zero) -out "$WORK/disk-2"
-  configure "$1"
+  configure "$@"
   secure_init --dir company --san=broker-{2,3,4}.lane.internal
   cat secure/ca.crt company/ca.crt | tee trusted.crt >secure/admin/ca.crt
   variable machine_command "\"bash $here/machine.sh\""
@@ -122,6 +122,21 @@ repetition() {
   on 1 rm /opt/stratalog/state/finished
   converge 1
   [ "$(runs 1)" = "$before" ]
+}
+
+restoration() {
+  local readme=../terraform/README.md
+  echo archived | stratalog produce orders --partition 0
+  eventually prints '"records": 1,' stratalog tier restore --dry-run --json --store "file://$WORK/bucket" \
+    --key-file secure/broker-1/encryption.key
+  for id in 1 2 3; do on "$id" systemctl stop stratalog-update.timer stratalog; done
+  grep '^restore = ' "$readme" >restore.auto.tfvars
+  disk=terraform_data.disk machine=terraform_data.broker TF_CLI_ARGS_apply=-auto-approve \
+    timeout 600 bash -ec "$(awk '/^```/ { on = /restore/; next } on' "$readme")"
+  for id in 1 2 3; do eventually prints 'Formatting.*runs revision' journal "$id"; done
+  prints 'orders 3 3' stratalog topic list
+  echo new | stratalog produce orders --partition 0
+  prints '^archived new $' stratalog consume orders --until-end
 }
 
 # Applies the archive $1. Each broker must then report its version, and have restarted alone.
@@ -322,10 +337,11 @@ verdict() {
 }
 
 if [ "${1:-}" = --new ]; then
-  step 'the start-up script founds a cluster' founding "$ARCHIVE"
+  step 'the start-up script founds a cluster' founding "$ARCHIVE" --encrypted-only
   step 'systemd-analyze accepts the units' units
   step "AWS's start-up script installs the Session Manager agent once" session_manager
   step 'a second run restarts nothing' repetition
+  step "the README's commands restore the cluster from its encrypted bucket" restoration
   exit
 fi
 step 'the start-up script founds a cluster on the older release' founding "$OLDER_ARCHIVE"
