@@ -48,7 +48,7 @@ export async function applyResources(): Promise<void> {
     await eventually('the rights', () => write('Clicks_V2', login))
     await assert.rejects(write('orders', login), /AUTHORIZATION/)
   }
-  await admin('apply next.yaml --check --secrets .')
+  await admin("apply next.yaml --check --secrets . --owner lane --take-from 'the resource *'")
   assert.match(await shell('kubectl get topics'), /orders +stratalog +6 +True/)
   ok('every kind applies, and the Secret of each user has exactly its rights')
 }
