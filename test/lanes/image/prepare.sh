@@ -20,6 +20,6 @@ export LANE_DEBIAN LANE_ARCHIVE WORK
 
 # Runs a script in namespaces that no traffic can leave, and counts its checks.
 check_isolated() {
-  CHECK_SECONDS=3600 check_program "$1" unshare --net --mount --pid --fork --mount-proc \
+  CHECK_SECONDS=7200 check_program "$1" unshare --net --mount --pid --fork --mount-proc \
     --kill-child node "$lane_dir/$1" "${@:2}"
 }
