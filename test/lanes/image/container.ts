@@ -84,10 +84,9 @@ export function startContainer(spec: ContainerSpec): Container {
     exec: async (...command) =>
       run('nsenter', '-t', await pid(), '-m', '-n', '-p', ...enter, ...command),
     signal: (name) =>
-      void pid().then(
-        (id) => process.kill(Number(id), name),
-        () => null,
-      ),
+      void pid()
+        .then((id) => process.kill(Number(id), name))
+        .catch(() => null),
   }
 }
 

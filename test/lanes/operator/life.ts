@@ -23,7 +23,7 @@ import {
   download,
 } from './stage.ts'
 import { eventually, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
-import { field, startStage, STRIMZI, underKills } from './stage.ts'
+import { field, isSkipped, startsReleased, startStage, STRIMZI, underKills } from './stage.ts'
 
 const [, example = ''] =
   /```yaml cluster\n([^`]+)/.exec(readFileSync('docs/deploy/operator.md', 'utf8')) ?? []
@@ -81,8 +81,6 @@ async function settle(ids: string): Promise<void> {
   await awaitVerdict(CLUSTER)
   assert.equal(stopped.splice(0).sort().join(''), ids)
 }
-
-const isSkipped = (name: string): boolean => new RegExp(process.env['LANE_SKIP'] ?? '^$').test(name)
 
 async function scene(name: string, work: () => Promise<void>): Promise<void> {
   if (isSkipped(name)) return
@@ -387,7 +385,8 @@ await frame.run(async () => {
   await scene('the resource gives a secure cluster in three zones', async () => {
     const brokers = { ...VALUES.brokers, podLabels: { dropped: 'soon' } }
     const released = { image: 'stratalog:released', deletionPolicy: 'Delete', brokers }
-    await declare(isFull ? released : { platformUser: true })
+    const present = { platformUser: true, deletionPolicy: 'Delete' }
+    await declare(startsReleased ? released : present)
     await settle('')
     await download('stratalog-admin')
     await eventually('a healthy cluster', async () =>
@@ -398,7 +397,8 @@ await frame.run(async () => {
   await awaitVerdict('topics/orders')
   if (isFull) await fillBucket()
   const load = await startLoad('orders')
-  if (isFull) await scene('a new operator takes over, and adds the short names', upgradeOperator)
+  if (startsReleased)
+    await scene('a new operator takes over, and adds the short names', upgradeOperator)
   if (!isSkipped('users')) {
     await resources.applyResources()
     await resources.refuseMistakes()
@@ -407,7 +407,11 @@ await frame.run(async () => {
   if (isFull) {
     await scene('growth to five moves data, and restarts no broker', grow)
     await scene('shrinking to three drains, and leaves nothing behind', shrink)
-    await scene('an upgrade waits for the check, and keeps the feature level until asked', upgrade)
+    if (startsReleased)
+      await scene(
+        'an upgrade waits for the check, and keeps the feature level until asked',
+        upgrade,
+      )
     await scene('two node drains take turns', drainNodes)
     await scene('a broker whose node and disk are gone is replaced', loseNode)
     await scene('a claim that is deleted by hand stays while it has the only copy', deleteClaim)
@@ -419,7 +423,7 @@ await frame.run(async () => {
   const counts = await load.finish()
   ok('librdkafka saw no error and lost no record')
   if (isFull && !isSkipped('users')) await resources.rotatePassword()
-  await resources.checkIdle(kubelet, isFull ? 70 : 12)
+  if (!isSkipped('idle')) await resources.checkIdle(kubelet, isFull ? 70 : 12)
   if (isFull) await handOver()
   if (isFull || STRIMZI) await resources.applyExamples()
   const at = process.argv.indexOf('--topics')

@@ -21,6 +21,9 @@ export const ACCOUNT = 'system:serviceaccount:streams:operator'
 export const CLUSTER = 'stratalogs/stratalog'
 export const STRIMZI = process.env['LANE_STRIMZI']
 export const isFull = process.argv.includes('--full')
+export const isSkipped = (name: string): boolean =>
+  new RegExp(process.env['LANE_SKIP'] ?? '^$').test(name)
+export const startsReleased = isFull && !isSkipped('a new operator')
 export const frame = new Brokers(isFull ? 88 : 16)
 export const { directory } = frame
 
@@ -101,7 +104,7 @@ async function buildImages(): Promise<Kubelet> {
     await publish('operator', name)
   }
   await buildOperator('.', exported('WORK'), 'operator:local')
-  if (isFull) {
+  if (startsReleased) {
     await build(dirname(exported('LANE_OLDER')))
     await publish('stratalog', 'stratalog:released')
     await buildOperator(RELEASED, RELEASED, 'operator:released')
@@ -173,6 +176,6 @@ export async function startStage(): Promise<Kubelet> {
   const [kubelet] = await Promise.all([buildImages(), prepareKubernetes()])
   kubelet.restarts = (name) => name.startsWith('operator')
   void kubelet.run()
-  await installOperator('replicas=1,namespaces={streams}', isFull)
+  await installOperator('replicas=1,namespaces={streams}', startsReleased)
   return kubelet
 }
