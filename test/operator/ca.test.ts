@@ -80,7 +80,8 @@ beforeAll(async () => {
   await kube.save({ ...cluster, spec: { store: '' } })
   await kube.save(gateways)
   const spec = { authentication: 'certificate' }
-  await kube.save({ ...STRATALOG, kind: 'User', metadata: { name: 'app' }, spec })
+  const metadata = { name: 'app', annotations: { 'stratalog.io/super-user': 'true' } }
+  await kube.save({ ...STRATALOG, kind: 'User', metadata, spec })
   await applyUsers()
   await settled()
   await mount(...BROKERS)
