@@ -124,6 +124,7 @@ test('a deleted user is revoked, although a file once declared it', async () => 
   const annotations = { 'stratalog.io/take-from': 'a pipe' }
   const user = await create('User', 'heir', spec, { annotations })
   await settled()
+  expect(await kube.get(core('Secret'), 'heir')).toBeNull()
   await kube.delete(user)
   expect(await settled()).not.toMatch(/heir|inherited/)
 })

@@ -29,8 +29,7 @@ export const SECRET = core('Secret')
 const DAY_MS = 86_400_000
 /** A new value of this annotation renews the certificate. */
 const RENEW = `${GROUP}/renew`
-/** Has the uid of the Stratalog for which a Secret was made. */
-export const CREATOR = `${GROUP}/created-for`
+const CREATOR = `${GROUP}/created-for`
 /** The certificate names this many external hosts, so that growth rarely needs a new one. */
 const HOSTS_MIN = 12
 

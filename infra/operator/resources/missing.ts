@@ -5,7 +5,7 @@
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
 import type { Claim } from '../../../src/cli/apply/model.ts'
 import { DRIVERS } from '../../../src/cli/apply/plan.ts'
-import { CREATOR, SECRET } from '../cluster/keys.ts'
+import { creatorOf, SECRET } from '../cluster/keys.ts'
 import { secretsOf, type Stratalog } from '../cluster/spec.ts'
 import { isOwnedBy, type Kube } from '../kube.ts'
 import { announce, failure, type Reported } from '../status.ts'
@@ -60,7 +60,7 @@ export class Missing {
     // An older operator has kept no list. A Stratalog that has made its own keys is no copy.
     const { status, metadata } = this.#cluster
     const keys = status?.['life'] ? null : await kube.get(SECRET, secretsOf(this.#cluster).admin)
-    if (keys && keys.metadata.annotations?.[CREATOR] === metadata.uid) this.names.clear()
+    if (keys && creatorOf(keys) === metadata.uid) this.names.clear()
     const present = new Map(objects.map((one) => [`${one.kind}/${one.metadata.name}`, one]))
     for (const name of present.keys()) this.names.delete(name)
     for (const entry of this.names) {

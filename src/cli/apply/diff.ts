@@ -140,8 +140,8 @@ function diffDeclared(
       namespace: metadata.namespace,
     }
     const facts = { isOwn: isNew || wasOwn, id: state?.id, fingerprint, method }
-    const isProvided = type === 'user' && (!!item.secret || own.some((one) => one.isProvided))
-    const marks = policy.owns && isProvided && { isProvided }
+    const wasProvided = own.some((x) => x.isProvided ?? (x.isOwn && x.owner === origin.owner))
+    const marks = policy.owns && type === 'user' && { isProvided: !!item.secret || wasProvided }
     return { type, name, owner: origin.owner, ...place, ...facts, ...marks }
   })
   return { changes: [...changes.values()], claims }
