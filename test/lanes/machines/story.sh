@@ -136,7 +136,7 @@ restoration() {
   for id in 1 2 3; do eventually prints 'Formatting.*runs revision' journal "$id"; done
   prints 'orders 3 3' stratalog topic list
   echo new | stratalog produce orders --partition 0
-  prints '^archived new $' stratalog consume orders --until-end
+  [ "$(stratalog consume orders --until-end)" = $'archived\nnew' ]
 }
 
 # Applies the archive $1. Each broker must then report its version, and have restarted alone.
