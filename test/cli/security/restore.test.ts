@@ -1,9 +1,11 @@
-// Tests which users a secure broker has after `tier restore`.
-import { appendFileSync, rmSync } from 'node:fs'
+// Tests which users a secure broker has after `tier restore`, and `cluster.restore` on real ports.
+import { appendFileSync, readdirSync, rmSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { services } from '../../../src/cli/wiring.ts'
+import { startBroker } from '../../../src/main.ts'
 import { runCli } from '../harness.ts'
+import { freeBasePort } from './ports.ts'
 import { Stage } from './stage.ts'
 
 test('a restore lists the users to create, and revives no replaced password', async () => {
@@ -49,3 +51,41 @@ test('a restore lists the users to create, and revives no replaced password', as
   await stage.start()
   expect(await logins(...attempts)).toEqual([true, false, false, true])
 }, 90_000)
+
+test('blank founders refuse an encrypted bucket, and cluster.restore brings it back', async () => {
+  const stage = new Stage()
+  onTestFinished(() => stage.close())
+  const store = pathToFileURL(stage.path('bucket')).href
+  await stage.init(`--store ${store} --encrypted-only`)
+  await expect(stage.start({ 'cluster.restore': '1' })).rejects.toThrow('not an archive')
+  await stage.start()
+  await stage.ok('topic create orders')
+  const key = stage.path('secure/broker-1/encryption.key')
+  const preview = ['tier', 'restore', '--dry-run', '--store', store, '--key-file', key]
+  await expect
+    .poll(async () => (await runCli(preview, { services })).out, { timeout: 60_000 })
+    .toContain('orders')
+  await stage.stop()
+  rmSync(stage.path('data'), { recursive: true })
+
+  const [port, stop] = [await freeBasePort(), new AbortController()]
+  const peers = [1, 2].map((nodeId) => ({ nodeId, host: '127.0.0.1', port: port + nodeId }))
+  const any = { host: '127.0.0.1', port: 0 }
+  const shared = { peers, store, kafka: any, http: any, signal: stop.signal }
+  const starts = ['data', 'second'].map((name, at) =>
+    startBroker({ ...shared, nodeId: at + 1, dataDir: stage.path(name), logLevel: 'silent' })
+      .then((broker) => broker.close())
+      .catch(String),
+  )
+  const refusal = await starts[0]
+  stop.abort()
+  await starts[1]
+  expect(refusal).toMatch(/belongs to cluster .*cluster\.restore=1/)
+  expect(readdirSync(stage.path('data'))).toEqual([])
+
+  const other = { 'cluster.restore': '1', 'cluster.id': 'other' }
+  await expect(stage.start(other)).rejects.toThrow('not to other')
+  for (let start = 0; start < 2; start++) await stage.start({ 'cluster.restore': '1' })
+  expect(await stage.ok('topic list')).toContain('orders')
+  expect(JSON.parse(stage.read('bucket/cluster.json'))).toMatchObject({ generation: 1 })
+}, 180_000)
