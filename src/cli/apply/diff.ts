@@ -4,7 +4,7 @@
 // names it or a claim outside the run holds it:
 //   1. A resource gives its list in full.
 //   2. It was a part of a resource that still exists, such as a user's quota or password.
-//   3. The run prunes, and owns it. Unless it is access, the owner must have created this very item.
+//   3. The run prunes, and owns it. Unless it is access, the owner must have created it too.
 import { commandLine } from '../shell.ts'
 import { NO_CERTIFICATES } from './drivers/logins.ts'
 import { isDeny, listsOf } from './drivers/rights.ts'

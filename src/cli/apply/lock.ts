@@ -2,8 +2,8 @@
 // appends its mark. It has the lock only if that mark is the first record since it has read the
 // ledger, so its plan is current.
 //
-// The holder repeats its mark, and stops for good if it cannot. Others take a silent holder for dead
-// only well after that. Each side measures a duration, so no clocks need to agree.
+// The holder repeats its mark, and stops for good if it cannot. Others take a silent holder for
+// dead only well after that. Each side measures a duration, so no clocks need to agree.
 import { randomUUID } from 'node:crypto'
 import { OperatingError } from '../../base/errors.ts'
 import type { Client } from '../client/client.ts'

@@ -20,8 +20,8 @@ export const CREATED = [
 ] as const
 
 /**
- * A login is a name's access by any credential, and a list is all ACLs of a principal or all members
- * of a role. Both always exist, and have an owner like any other item.
+ * A login is a name's access by any credential, and a list is all ACLs of a principal or all
+ * members of a role. Both always exist, and have an owner like any other item.
  */
 export const TYPES: readonly ['login', 'list', ...typeof CREATED] = ['login', 'list', ...CREATED]
 

@@ -1,7 +1,7 @@
 // Orders the changes of a run. Wherever it stops, a credential has no right that it lacks both
 // before and after the run. It does no I/O.
 //
-// A grant comes before the revocations, so a replaced rule leaves no gap. It waits if it would reach
+// A grant comes before the revocations, so a replaced rule leaves no gap. It waits if it reaches
 // someone who is about to lose its path: the holder of an old password, or a member who leaves a
 // role whose rights change.
 import { aclOf, isDeny, memberOf } from './drivers/rights.ts'

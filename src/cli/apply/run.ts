@@ -12,13 +12,13 @@ import { commandLine } from '../shell.ts'
 import { oneOf } from '../values.ts'
 import { readCopies } from './drivers/links.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
-import { readFiles, type FileSet } from './files.ts'
+import { readFiles, type FileSet } from './input/files.ts'
 import { StalePlanError } from './lock.ts'
 import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
 import { carryOut, DRIVERS, labelOf, makePlan, type Options, type Plan } from './plan.ts'
 import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
-import { fileSources, selects } from './secrets.ts'
-import { OWNER_FILE, Owners, type SetFlags } from './sets.ts'
+import { fileSources, selects } from './input/secrets.ts'
+import { OWNER_FILE, Owners, type SetFlags } from './input/sets.ts'
 
 /** The flags of `apply`. */
 export interface ApplyFlags extends ListingFlags, SetFlags {

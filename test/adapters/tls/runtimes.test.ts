@@ -108,7 +108,8 @@ const INVALID = {
 /** Returns the names of the servers that received data. */
 async function reached(command: string, kind: string, trust: object): Promise<string[]> {
   const names = new Set<string>()
-  const servers = Object.entries({ ...VALID, ...INVALID }).map(([name, own]) =>
+  // On a busy machine, a process's first handshake can outlast the one second that Redis gets.
+  const servers = Object.entries({ first: VALID.direct, ...VALID, ...INVALID }).map(([name, own]) =>
     createServer(own, (socket) => {
       socket.on('error', () => undefined).once('data', () => names.add(name) && socket.destroy())
     }).listen(0, HOST),
@@ -144,6 +145,7 @@ async function reached(command: string, kind: string, trust: object): Promise<st
   )
   await Promise.race([Promise.all(ends), exit])
   expect(child.exitCode).toBeNull()
+  names.delete('first')
   return [...names].sort()
 }
 

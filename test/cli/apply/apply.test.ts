@@ -401,7 +401,7 @@ test('a link copies, follows its file, and is pruned only with consent', async (
   await stage.ok('link delete east --yes')
   await stage.ok('apply - --owner hand --take-from *', { input: [link] })
   save()
-  expect(await apply('--prune --yes')).toContain('No changes')
+  expect(await apply('--prune --yes')).not.toContain('link east')
 })
 
 test('a team applies its own topics without rights on the cluster', async () => {

@@ -1,5 +1,6 @@
 // Applies random histories of two teams' files to a secured broker. After each run, the access in
-// the cluster must equal that of a plain model, and `--check` must agree. APPLY_SEEDS sets their number.
+// the cluster must equal that of a plain model, and `--check` must agree.
+// APPLY_SEEDS sets the number of histories.
 import { mkdirSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
@@ -138,7 +139,7 @@ class History {
     }
   }
 
-  /** Writes the files with new names, kinds and places, and returns the command that applies them. */
+  /** Writes the files with new names, kinds and places, and returns their command. */
   #save(team: Team): string {
     rmSync(stage.path(team.folder), { recursive: true, force: true })
     mkdirSync(stage.path((team.folder = this.#fresh())))

@@ -27,8 +27,10 @@ const record = (key: string, value: object) =>
   stage.ok('produce __stratalog_apply --key-separator |', {
     input: [`${key}|${JSON.stringify(value)}\n`],
   })
-const secret = (password: string, metadata = {}, rest = {}) =>
-  `---\n${JSON.stringify({ apiVersion: 'v1', kind: 'Secret', metadata: { name: folder, ...metadata }, stringData: { password }, ...rest })}\n`
+function secret(password: string, metadata = {}, rest = {}): string {
+  const head = { apiVersion: 'v1', kind: 'Secret', metadata: { name: folder, ...metadata } }
+  return `---\n${JSON.stringify({ ...head, stringData: { password }, ...rest })}\n`
+}
 const reader = (metadata = {}) =>
   resource(
     'User',

@@ -1,15 +1,15 @@
 // Finds the secrets that files name, and stores new passwords. A secret belongs to one cluster.
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { UsageError } from '../../base/errors.ts'
-import { textOf } from '../../base/text.ts'
-import type { Io } from '../io.ts'
-import { randomSecret, replaceFile, writeSecret } from '../secure/private-files.ts'
-import { readSecret, readText } from '../text-files.ts'
+import { UsageError } from '../../../base/errors.ts'
+import { textOf } from '../../../base/text.ts'
+import type { Io } from '../../io.ts'
+import { randomSecret, replaceFile, writeSecret } from '../../secure/private-files.ts'
+import { readSecret, readText } from '../../text-files.ts'
 import type { FileSet } from './files.ts'
-import type { Metadata } from './kinds.ts'
-import type { Sources } from './model.ts'
-import { clusterOf, type Resource } from './resource.ts'
+import type { Metadata } from '../kinds.ts'
+import type { Sources } from '../model.ts'
+import { clusterOf, type Resource } from '../resource.ts'
 import { isSelected, type SetFlags } from './sets.ts'
 
 interface KubernetesSecret {

@@ -1,4 +1,4 @@
-// Names the owner of files. The name comes from `--owner`, or from the nearest file stratalog.owner.
+// Names the owner of files. The name comes from `--owner`, or from the nearest stratalog.owner.
 //
 // A file without a name is known by its place: its git remote and path, or else its host and path.
 // A named set inherits what was recorded under the places of its files.
@@ -8,10 +8,10 @@ import { realpath } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { promisify } from 'node:util'
-import { UsageError } from '../../base/errors.ts'
-import { readText } from '../text-files.ts'
-import type { Claim } from './model.ts'
-import { namesOwner, type Ownership } from './owners.ts'
+import { UsageError } from '../../../base/errors.ts'
+import { readText } from '../../text-files.ts'
+import type { Claim } from '../model.ts'
+import { namesOwner, type Ownership } from '../owners.ts'
 
 /** The file that names the set in its folder and below. */
 export const OWNER_FILE = 'stratalog.owner'
