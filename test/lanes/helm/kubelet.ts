@@ -21,6 +21,8 @@ const POLL_MS = 500
 /** A pod that is not ready is probed at every poll, to catch a premature success. */
 const READY_PROBE_MS = 5000
 const DNS_DELAY_MS = 2000
+/** On a busy machine, an init container's request can time out. The kubelet retries too. */
+const INIT_TRIES_MAX = 3
 
 interface Endpoints {
   readonly metadata: { name: string }
@@ -160,8 +162,10 @@ export class Kubelet {
     const { pod, host } = running
     const { name } = pod.metadata
     const volumes = await createVolumes(pod, this.#frame.directory)
-    for (const init of pod.spec.initContainers ?? [])
-      assert.equal(await (await this.#start(pod, init, host, volumes)).exited, 0, name)
+    for (const init of pod.spec.initContainers ?? []) {
+      for (let tries = 1; (await (await this.#start(pod, init, host, volumes)).exited) !== 0;)
+        assert(tries++ < INIT_TRIES_MAX, `The init container of ${name} keeps failing`)
+    }
     const [main] = pod.spec.containers
     const container = await this.#start(pod, main, host, volumes)
     running.container = container
