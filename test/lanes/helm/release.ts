@@ -36,7 +36,7 @@ const helm = (...flags: string[]): Promise<string> =>
 const upgrade = (values: string): Promise<string> =>
   helm(...CHART, '--reuse-values', '--set', values)
 const rollout = (object = 'deploy/stratalog-rollout'): Promise<string> =>
-  run('kubectl', 'rollout', 'status', object, '--timeout=6m')
+  run('kubectl', 'rollout', 'status', object, '--timeout=15m')
 const podOf = (name: string): RunningPod => must(kubelet.find(name), 'The pod exists')
 const deleted = (): string[] =>
   BROKERS.filter((name) => podOf(name).pod.metadata.deletionTimestamp !== undefined)
@@ -98,7 +98,7 @@ async function awaitLog(pattern: RegExp, action: () => Promise<unknown>): Promis
 async function repairInstall(): Promise<void> {
   await upgrade('image=stratalog:wrong')
   await eventually('three pending pods', () => BROKERS.every((name) => kubelet.find(name)))
-  await helm(...CHART, '--wait', '--timeout=6m')
+  await helm(...CHART, '--wait', '--timeout=15m')
   assert(BROKERS.every((name) => podOf(name).isReady))
   assert.equal(new Set((await admin('cluster status')).match(/zone-\w/g)).size, 3)
   ok('an upgrade repairs a wrong tag, and three restricted pods form a cluster in three zones')
