@@ -112,6 +112,12 @@ export const jsonOf = (value: object, replacer?: (key: string, one: unknown) => 
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 
+/** Parses a quantity such as 100Gi. */
+export function bytesOf(quantity = '0'): number {
+  const [, unit = ' ', binary] = /([kKMGTP])(i)?$/.exec(quantity) ?? []
+  return parseFloat(quantity) * (binary ? 1024 : 1000) ** ' KMGTP'.indexOf(unit.toUpperCase())
+}
+
 /** Returns one value of a Secret. */
 export const secretText = (secret: KubeObject | null, key: string): string =>
   Buffer.from(secret?.data?.[key] ?? '', 'base64').toString()

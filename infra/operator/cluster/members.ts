@@ -3,7 +3,7 @@
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
 import { isAnnotated } from '../../../src/cli/apply/resource.ts'
 import { stateOf, type Pod } from '../../helm/stratalog/scripts/pod-state.ts'
-import { core, Kube, type KubeObject } from '../kube.ts'
+import { bytesOf, core, Kube, type KubeObject } from '../kube.ts'
 import type { Member } from './decide.ts'
 import type { Managed } from './objects.ts'
 import { selectorOf, type Stratalog } from './spec.ts'
@@ -47,12 +47,6 @@ interface Volume extends KubeObject {
 export interface Placed extends Member {
   readonly pod: BrokerPod | undefined
   readonly claim: Claim | undefined
-}
-
-/** Parses a quantity such as 100Gi. */
-export function bytesOf(quantity = '0'): number {
-  const [, unit = ' ', binary] = /([kKMGTP])(i)?$/.exec(quantity) ?? []
-  return parseFloat(quantity) * (binary ? 1024 : 1000) ** ' KMGTP'.indexOf(unit.toUpperCase())
 }
 
 const unschedulable = (status: Progress | undefined) =>

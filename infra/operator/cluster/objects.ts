@@ -4,12 +4,11 @@
 // The API server adds defaults to what it stores, and other controllers add fields. An object
 // therefore counts as applied while the operator still owns all fields of its last write.
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { ApiError, core, isOwnedBy, orAbsent, referenceTo } from '../kube.ts'
+import { ApiError, bytesOf, core, isOwnedBy, orAbsent, referenceTo } from '../kube.ts'
 import type { KubeObject, Type } from '../kube.ts'
 import { render } from './chart.ts'
 import type { Shape } from './decide.ts'
 import { ownFieldsOf, write } from './fields.ts'
-import { bytesOf } from './members.ts'
 import {
   BROKERS_MIN,
   OWN_FIELDS,
@@ -156,7 +155,7 @@ function valuesOf({ settings }: Context, cluster: Stratalog, pods: number, marks
   }
 }
 
-/** Server-side apply refuses a name that is listed twice. The last counts, and may use the first. */
+/** Server-side apply refuses a repeated name. The last counts, and may use the first. */
 function withoutTwins(env: readonly Variable[]): Variable[] {
   const all = new Map<string, Variable>()
   for (const one of env) {

@@ -6,7 +6,7 @@ import type { Client } from '../../../src/cli/client/client.ts'
 import { requestAction } from '../../../src/cli/client/cluster.ts'
 import { check } from '../../../src/cli/client/retry.ts'
 import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
-import { isBrief, type Kube } from '../kube.ts'
+import { bytesOf, isBrief, type Kube } from '../kube.ts'
 import type { Pass } from '../loops.ts'
 import { missingText } from '../resources/missing.ts'
 import { failure, report, type Verdict } from '../status.ts'
@@ -15,7 +15,7 @@ import { advanceCa } from './ca.ts'
 import { demandClaims, hasPast, keepCustody, release } from './custody.ts'
 import { decide, type Observed, type Shape, type Step } from './decide.ts'
 import { ensureKeys } from './keys.ts'
-import { bytesOf, observeMembers, type Placed } from './members.ts'
+import { observeMembers, type Placed } from './members.ts'
 import {
   areGatewaysRolling,
   checkContinuity,
