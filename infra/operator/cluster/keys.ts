@@ -102,7 +102,7 @@ async function createSecrets(context: Context, cluster: Stratalog): Promise<void
     const old = await kube.get(SECRET, name)
     if (old !== null && creatorOf(old) !== uid)
       throw new Error(
-        `The Secret ${name} is from an earlier cluster; restore ${own} too, or delete it for a new one`,
+        `The Secret ${name} is from an earlier cluster; restore ${own} too, or delete it`,
       )
     present.set(name, old)
   }

@@ -71,9 +71,9 @@ async function keepText(): Promise<void> {
   await declare({ ...VALUES, brokers: { ...brokers, settings: map } })
   await rest()
   const { metadata, spec } = JSON.parse(await field(SET, '.spec.template'))
-  const [container] = spec.containers
+  const [container] = spec.containers as [{ env: typeof env; args: string[] }]
   assert.deepEqual(container.env.slice(-env.length), env)
-  assert.match(container.env.at(-env.length - 1).value, /^SASL_SSL.*9292,X:/)
+  assert.match(container.env.at(-env.length - 1)?.value ?? '', /^SASL_SSL.*9292,X:/)
   assert.partialDeepStrictEqual(metadata.annotations, map)
   assert.deepEqual(JSON.parse(await field('sa/stratalog', '.metadata.annotations')), map)
   for (const { name, value } of env) assert(container.args.includes(`--set=${name}=${value}`))
