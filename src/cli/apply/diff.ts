@@ -141,7 +141,8 @@ function diffDeclared(
     }
     const facts = { isOwn: isNew || wasOwn, id: state?.id, fingerprint, method }
     const wasProvided = own.some((x) => x.isProvided ?? (x.isOwn && x.owner === origin.owner))
-    const marks = policy.owns && type === 'user' && { isProvided: !!item.secret || wasProvided }
+    const marks = policy.owns &&
+      type === 'user' && { isProvided: Boolean(item.secret) || wasProvided }
     return { type, name, owner: origin.owner, ...place, ...facts, ...marks }
   })
   return { changes: [...changes.values()], claims }
