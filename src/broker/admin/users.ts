@@ -217,8 +217,8 @@ export class UserAdmin {
         "key or the issuer from each gateway's auth file."
       throw new KafkaError(ErrorCode.SECURITY_DISABLED, text)
     }
-    const isUnknown =
-      action === 'revoke' && subject.startsWith('User:') && !isNamed(image(), subject)
+    const user = subject.replace(/^Certificate:/, 'User:')
+    const isUnknown = action === 'revoke' && user.startsWith('User:') && !isNamed(image(), user)
     const work = controller.alterAccess(change, authentication.credentialRules())
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])

@@ -86,20 +86,10 @@ function editsOf({ fields, defaults = {} }: Item, state: State | undefined): Edi
 }
 
 /** Whether a login must lose its certificates, because its user has moved to another method. */
-function leavesCertificate(
-  item: Item,
-  own: readonly Claim[],
-  observed: Observed,
-  granted: ReadonlySet<string | undefined>,
-): boolean {
-  const { type, name, method } = item
-  const isRefused = observed.states.get(keyOf(item))?.fields[NO_CERTIFICATES.field] !== undefined
-  if (type !== 'login' || method === 'certificate' || isRefused) return false
-  if (own.length > 0) return own.some((claim) => claim.method === 'certificate')
-  // No method is recorded yet, and these rights were not for a password.
-  const hasPassword = observed.states.has(keyOf({ type: 'user', name }))
-  return method === 'password' && !hasPassword && granted.has(`User:${name}`)
-}
+const leavesCertificate = (method: Item['method'], own: readonly Claim[], state?: State): boolean =>
+  method !== 'certificate' &&
+  state?.fields[NO_CERTIFICATES.field] === undefined &&
+  own.some((claim) => claim.method === 'certificate')
 
 function diffDeclared(
   items: readonly Item[],
@@ -107,11 +97,13 @@ function diffDeclared(
   policy: Policy,
 ): Pick<Difference, 'changes' | 'claims'> {
   const ledger = Map.groupBy(observed.claims.filter(policy.covers), keyOf)
-  const granted = new Set([...observed.states.values()].map(({ list }) => list))
+  // Two resources can give one user a password and a certificate.
+  const certified = new Set(items.filter(({ method }) => method === 'certificate').map(keyOf))
   const changes = new Map<string, Change>()
   const claims = items.map((item): Claim => {
-    const { type, name, resource, method } = item
+    const { type, name, resource } = item
     const key = keyOf(item)
+    const method = certified.has(key) ? 'certificate' : item.method
     const state = observed.states.get(key)
     const own = ledger.get(key) ?? []
     const fingerprint = observed.fingerprints.get(key)
@@ -123,7 +115,7 @@ function diffDeclared(
     const isHalfMade = wasCut && state?.hasSecret === false
     if (item.secret === undefined ? isHalfMade : !hasSecret)
       edits.push({ field: SECRET_FIELD, to: '(hidden)' })
-    if (leavesCertificate(item, own, observed, granted)) edits.push(NO_CERTIFICATES)
+    if (leavesCertificate(method, own, state)) edits.push(NO_CERTIFICATES)
     // A group or a quota exists only through its fields.
     const isNew = state === undefined && (edits.length > 0 || !/group|quota/.test(type))
     if (isNew || edits.length > 0) changes.set(key, { type, name, item, state, resource, edits })
@@ -158,7 +150,7 @@ interface Fate {
 
 interface Situation extends Declared, Policy, Pick<Observed, 'superUsers'> {
   readonly parents: ReadonlyMap<string, Resource>
-  /** The keys of the lists of the declared users' rights, complete or not. */
+  /** The keys of the lists of the declared users' and roles' rights, complete or not. */
   readonly users: ReadonlySet<string>
 }
 
@@ -173,7 +165,7 @@ function fateOfLogin({ name, fields }: State, named: readonly Claim[]): Fate | n
   if (methods.includes('certificate')) return NO_CERTIFICATES.field in fields ? {} : null
   const remedy = commandLine('stratalog', 'user', 'revoke', name)
   return methods.includes('external')
-    ? { why: `its provider's token works until you run: ${remedy}` }
+    ? { why: `a token or certificate of it works until you run: ${remedy}` }
     : {}
 }
 
@@ -184,20 +176,27 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   if (type === 'list' || settled) return settled ?? {}
   const covered = named.filter(({ id }) => type === 'user' || id === state.id)
   // An export adopts the administrator, who must outlive it.
-  const isAccess = ACCESS.has(type) && !(type === 'user' && run.superUsers.has(name))
+  const isAccess = ACCESS.has(type) && !(/user|login/.test(type) && run.superUsers.has(name))
   const claims = covered.filter((claim) => run.owns?.(claim) ?? (isAccess || claim.isOwn))
   const parts = covered.filter(({ isOwn }) => (type === 'user' ? isOwn : isAccess))
   const lists = listsOf(state)
+  // A deny or a role from another resource goes with that resource.
+  const isBorrowed = (at: number): boolean =>
+    named.some(({ parent }) => at > 0 || (isDeny(state) && parent.startsWith('Acl/')))
   const resource = [
-    ...lists.map((list) => run.lists.get(list)),
+    ...lists.map((list, at) => (isBorrowed(at) ? undefined : run.lists.get(list))),
     ...parts.map(({ parent }) => run.parents.get(parent)),
   ].find(Boolean)
   const other = all.find((claim) => !run.covers(claim))
-  if (run.paused.has(keyOf(state)) || (other && run.isSibling?.(other)))
+  const isPaused = [keyOf(state), `list ${lists[0]}`].some((key) => run.paused.has(key))
+  if (isPaused || (other && run.isSibling?.(other)))
     return claims.length > 0 ? { claims, why: 'a resource outside this run declares it' } : {}
   if (other) {
     const isExcess = isGrant(state) && (claims.length > 0 || run.lists.has(lists[0]))
-    const why = `${other.owner} declares it; remove it there, or ${takeFrom(other)}`
+    const remedy = run.lists.has(lists[0])
+      ? `remove it there, or ${takeFrom(other)}`
+      : 'take it over there, or pass --former-owner if these files had that name'
+    const why = `${other.owner} declares it; ${remedy}`
     return isExcess || claims.length > 0 ? { claims, why, isExcess } : {}
   }
   if (resource !== undefined || (run.prunes && claims.length > 0)) {
@@ -210,7 +209,7 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   if (covered.length > 0) return { why: 'these files did not create it' }
   if (named.length > 0) return { why: 'it may have been made anew by hand' }
   const isExcess = isGrant(state) && lists.some((list) => run.users.has(list))
-  return isExcess ? { why: "declare it, or give the user's acls in full", isExcess } : {}
+  return isExcess ? { why: 'declare it, or give acls in full', isExcess } : {}
 }
 
 /** Compares what is wanted with what is observed. */
@@ -227,6 +226,7 @@ export function diff(
     ({ type, fields }) => type === 'login' && !('revoked' in fields),
   )
   const users = new Set(logins.map(({ name }) => `acl User:${name}`))
+  for (const { type, name } of wanted.items) if (type === 'list') users.add(`acl ${name}`)
   const run = { ...wanted, ...policy, superUsers: observed.superUsers, parents, users }
   const fates = [...observed.states]
     .filter(([key]) => !declared.has(key))

@@ -138,6 +138,8 @@ class Translator {
         const user = authentication === 'certificate' ? await certificateUser(userName) : userName
         this.#rights(user, spec, ['acls'])
         this.#login(user, authentication, spec.revoked)
+        // A mapping rule may make either name of a longer subject.
+        if (spec.revoked && user !== userName) this.#login(userName, 'external', true)
         if (spec.revoked) return
         return this.#password(userName, authentication, spec.password, ['password'])
       }
@@ -323,6 +325,7 @@ class Translator {
   }
 
   #role(role: string, { members, acls }: Spec<'Role'>): void {
+    this.#add('list', `Role:${role}`, () => [])
     if (acls !== undefined) this.#list('acl', `Role:${role}`, ['acls'])
     if (members !== undefined) this.#list('member', role, ['members'])
     this.#acls(`Role:${role}`, acls ?? [], ['acls'])
@@ -392,6 +395,7 @@ export async function wantedBy(
     const { type, name, resource } = item
     // Two declarations of these cannot undo each other.
     if (type === 'acl' || type === 'member' || type === 'login') continue
+    if (type === 'list' && name.startsWith('Role:')) continue
     const key = keyOf({ type, name: (type === 'topic' && collisionKey(name)) || name })
     const first = seen.get(key)
     if (first === undefined) seen.set(key, item)

@@ -30,8 +30,12 @@ function tangledMembers(changes: readonly Change[], states: readonly State[]): S
   return new Set(changes.filter((change) => change.type === 'member' && isTangled(change)))
 }
 
-/** Groups the changes into stages of one type each. */
-export function stagesOf(changes: readonly Change[], states: readonly State[]): Change[][] {
+/** Groups the changes into stages of one type each. The caller needs its rights throughout. */
+export function stagesOf(
+  changes: readonly Change[],
+  states: readonly State[],
+  caller = '',
+): Change[][] {
   const tangled = tangledMembers(changes, states)
   const isReplaced = ({ type, item, state }: Change): boolean =>
     type === 'user' && !!item && !!state
@@ -39,6 +43,7 @@ export function stagesOf(changes: readonly Change[], states: readonly State[]): 
     ...[...tangled].map(({ name }) => memberOf(name)[1]),
     ...changes.filter(isReplaced).map(({ name }) => `User:${name}`),
   ])
+  waiting.delete(`User:${caller}`)
   const isAnyone = (principal: string): boolean => !/^(User:(?!\*$)|Role:)/.test(principal)
   const waitsAlways = [...waiting].some(isAnyone)
   const waits = (principal: string): boolean =>

@@ -4,7 +4,7 @@ import { commandLine } from '../shell.ts'
 import { isDeny, listsOf } from './drivers/rights.ts'
 import type { Wanted } from './items.ts'
 import { GROUP } from './kinds.ts'
-import { keyOf, type Change, type Claim, type Item, type State } from './model.ts'
+import { keyOf, type Change, type Claim, type Fields, type Item, type State } from './model.ts'
 import { isAnnotated, type Resource } from './resource.ts'
 
 const TAKE_FROM = `${GROUP}/take-from`
@@ -27,7 +27,7 @@ export interface Trespass {
   readonly item: Item
   readonly message: string
   readonly owner?: string
-  /** An older version has recorded both owners, and the run leaves the item as it is. */
+  /** An older version has allowed it, and the run takes nothing from anyone. */
   readonly isTolerated?: boolean
 }
 
@@ -45,6 +45,16 @@ export const namesOwner = (pattern: string, { owner }: Claim): boolean =>
 export const takeFrom = ({ owner }: Claim): string =>
   `take it over with ${commandLine('--take-from', owner)}, or the annotation ${TAKE_FROM}`
 
+/** Returns the key of the user or role that a claim is a part of. Old ledgers have only the parts. */
+function holderOf(claim: Claim): string {
+  const { type, name, parent } = claim
+  if (!/^(User|Role)\//.test(parent)) return ''
+  if (type === 'quota') return `login ${(JSON.parse(name) as Fields)['user']}`
+  return (type === 'list' ? name : listsOf(claim)[0])
+    .replace(/^(user |acl User:)/, 'login ')
+    .replace(/^(member |acl Role:)/, 'list Role:')
+}
+
 /** Returns the claims of others that pass to the run's resources. */
 export function takenClaims(
   wanted: Declared,
@@ -52,21 +62,19 @@ export function takenClaims(
   run: Ownership,
 ): Set<Claim> {
   const byKey = new Map(wanted.items.map((item) => [keyOf(item), item.resource]))
-  const byParent = new Map(wanted.items.map(({ resource }) => [parentOf(resource), resource]))
   const held = new Set(claims.filter(run.covers).map(keyOf))
   const parents = new Set(claims.filter(run.covers).map(({ parent }) => parent))
   const isTaken = (claim: Claim): boolean => {
     const declarer = byKey.get(keyOf(claim))
-    const namesake = byParent.get(claim.parent)
-    if (run.isSibling?.(claim)) return run.takes?.(claim) === true && !!(declarer ?? namesake)
+    if (run.isSibling?.(claim)) return false
     if (run.prevails && parents.has(claim.parent) && held.has(keyOf(claim))) return true
     const lister = isDeny(claim) ? undefined : wanted.lists.get(listsOf(claim)[0])
     // A grant is a part of its principal's complete list.
     if (declarer && lister && claim.parent.startsWith('Acl/')) return true
-    const heir = declarer ?? lister ?? (claim.type === 'login' ? namesake : undefined)
+    const heir = declarer ?? lister ?? byKey.get(holderOf(claim))
     const pattern = heir?.metadata.annotations?.[TAKE_FROM]
     if (pattern !== undefined && namesOwner(String(pattern), claim)) return true
-    return run.takes?.(claim) === true && (heir !== undefined || held.has(keyOf(claim)))
+    return run.takes?.(claim) === true && heir !== undefined
   }
   return new Set(claims.filter((claim) => !run.covers(claim) && isTaken(claim)))
 }
@@ -83,13 +91,13 @@ interface Facts {
 export function secondOwners(items: readonly Item[], facts: Facts, run: Ownership): Trespass[] {
   const foreign = facts.claims.filter((claim) => !run.covers(claim) && !run.isSibling?.(claim))
   const byKey = Map.groupBy(foreign, keyOf)
-  // An older version has recorded no lists, but their entries.
-  const entries = foreign.filter(
-    (one) => /^(User|Role)\//.test(one.parent) && facts.states.has(keyOf(one)),
+  const parts = Map.groupBy(
+    foreign.filter((one) => facts.states.has(keyOf(one))),
+    holderOf,
   )
-  const byList = Map.groupBy(entries, (claim) => listsOf(claim)[0])
   const held = new Set(facts.claims.filter(run.covers).map(keyOf))
   const changed = new Set(facts.changes.map(keyOf))
+  const settled = new Set(items.map(keyOf).filter((key) => !changed.has(key)))
   return items.flatMap((item): Trespass[] => {
     const key = keyOf(item)
     const [lister] = byKey.get(keyOf({ type: 'list', name: listsOf(item)[0] })) ?? []
@@ -102,18 +110,18 @@ export function secondOwners(items: readonly Item[], facts: Facts, run: Ownershi
       const message = `${lister.owner} lists this principal's ACLs; add it there, or use a Role`
       return [{ item, message }]
     }
-    const rivals = byKey.get(key) ?? (item.type === 'list' ? byList.get(item.name) : null) ?? []
+    const rivals = byKey.get(key) ?? parts.get(key) ?? []
     return rivals.map((rival) => ({
       item,
       owner: rival.owner,
       message: `it belongs to ${rival.owner}; ${takeFrom(rival)}`,
-      isTolerated: held.has(keyOf(rival)) && !changed.has(keyOf(rival)),
+      isTolerated: held.has(keyOf(rival)) && settled.has(keyOf(rival)) && settled.has(key),
     }))
   })
 }
 
 /** Returns the reason why a resource may not have the name of a super user, or null. */
-export const superUserFault = ({ metadata }: Resource): string | null =>
+const superUserFault = ({ metadata }: Resource): string | null =>
   isAnnotated(metadata, SUPER_USER)
     ? null
     : "the brokers' settings give this name all rights; " +
@@ -127,10 +135,10 @@ export function superUserNames(items: readonly Item[], facts: Facts, run: Owners
   const created = new Set(facts.claims.filter((one) => one.isOwn && run.covers(one)).map(keyOf))
   return items.flatMap((item) => {
     const { type, name, resource, method } = item
-    if (type !== 'login' || created.has(keyOf({ type: 'user', name }))) return []
+    if (type !== 'login') return []
     const isExported = resource.kind === 'User' && method === 'password'
     const isReaching = changing.has(resource) || (isCredential(item) && !isExported)
     const message = isReaching ? superUserFault(resource) : null
-    return message === null ? [] : { item, message }
+    return message === null ? [] : { item, message, isTolerated: created.has(`user ${name}`) }
   })
 }

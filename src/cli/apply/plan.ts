@@ -19,7 +19,7 @@ import {
 } from './diff.ts'
 import { batches } from './drivers/batches.ts'
 import { links } from './drivers/links.ts'
-import { lockedOut, logins, NO_CERTIFICATES } from './drivers/logins.ts'
+import { lockedOut, logins, NO_CERTIFICATES, oldCertificates } from './drivers/logins.ts'
 import { acls, isDeny, lists, members, quotas } from './drivers/rights.ts'
 import { schemas } from './drivers/schemas.ts'
 import { groups } from './drivers/settings.ts'
@@ -56,6 +56,8 @@ const NOWHERE: Origin = { owner: '', locate: () => '' }
 
 /** The choices of one run. */
 export interface Options extends Policy, Pick<Run, 'sources' | 'acceptsLoss' | 'isPreview'> {
+  /** The set's resources in other namespaces, which may be in this cluster too. */
+  readonly neighbours?: readonly Resource[]
   /** Runs if the plan must wait for another run. */
   readonly onWait?: () => Promise<void>
   /** Runs once the plan is sure to be carried out. */
@@ -69,6 +71,8 @@ export interface Plan extends Difference, Pick<Wanted, 'faults' | 'warnings'> {
   readonly ledger: Ledger | null
   /** The present claims that the run replaces. */
   readonly recorded: readonly Claim[]
+  /** The number of declared users that are revoked. */
+  readonly lockouts: number
   /** The other owners of items that the resources declare. */
   readonly rivals: readonly string[]
   /** The keys of the items whose changes were refused. */
@@ -170,18 +174,30 @@ export async function makePlan(
     lists: new Map([...declared.lists].filter(([, resource]) => isUsed(resource))),
     paused: new Set(paused.items.map(keyOf)),
   }
-  const frozen = new Set(all.filter((one) => !isUsed(one)).map(parentOf))
+  const frozen = Map.groupBy(
+    all.filter((one) => !isUsed(one)),
+    parentOf,
+  )
+  const freezerOf = ({ parent, namespace }: Claim): Resource | undefined =>
+    frozen
+      .get(parent)
+      ?.find(({ metadata }) => (namespace ?? metadata.namespace) === metadata.namespace)
   const ledger = await ledgerOf(cluster, declared, options)
   const claims = ledger?.claims ?? []
   const taken = takenClaims(wanted, claims, options)
   const policy: Policy = {
     ...options,
-    covers: (claim) => (options.covers(claim) || taken.has(claim)) && !frozen.has(claim.parent),
+    covers: (claim) => (options.covers(claim) || taken.has(claim)) && !freezerOf(claim),
     isSibling: (claim) => options.covers(claim) || options.isSibling?.(claim) === true,
   }
   const recorded = claims.filter(policy.covers)
+  // A neighbour keeps its data, and the access whose namespace is not recorded.
+  const unplaced = new Set(
+    recorded.filter((one) => !ACCESS.has(one.type) || !one.namespace).map(keyOf),
+  )
+  for (const item of (await translate(options.neighbours ?? [])).items)
+    if (unplaced.has(keyOf(item))) wanted.paused.add(keyOf(item))
   const seen = await observe(cluster, wanted, recorded)
-  warnings.push(...lockedOut(wanted.items, seen.states))
   // The operator does not ask who has created a topic.
   const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, seen.states)
   const difference = diff(all.filter(isUsed), wanted, { ...seen, unwritten, claims }, policy)
@@ -211,13 +227,24 @@ export async function makePlan(
   for (const change of difference.changes)
     if (change.resource !== undefined && !isUsed(change.resource)) refused.add(keyOf(change))
   const possible = difference.changes.filter((change) => !refused.has(keyOf(change)))
-  const stages = stagesOf(possible, [...seen.states.values()])
-  const unmanaged = new Set(all.filter(({ metadata }) => isUnmanaged(metadata)).map(parentOf))
-  const released = claims.filter((one) => unmanaged.has(one.parent) && policy.isSibling?.(one))
+  const states = [...seen.states.values()]
+  const login = await cluster.target.security.login?.()
+  const stages = stagesOf(possible, states, login && 'user' in login ? login.user : '')
+  const lockouts = lockedOut(wanted.items, seen.states)
+  warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
+  const unmanaged = new Set(
+    paused.items.filter((one) => isUnmanaged(one.resource.metadata)).map(keyOf),
+  )
+  for (const item of wanted.items) unmanaged.delete(keyOf(item))
+  const isReleased = (one: Claim): boolean =>
+    options.covers(one) &&
+    (unmanaged.has(keyOf(one)) || isUnmanaged(freezerOf(one)?.metadata ?? {}))
   return {
     ...difference,
+    claims: difference.claims.filter((one) => !isReleased(one)),
+    lockouts: lockouts.length,
     ...{ stages, changes: stages.flat(), faults, warnings, refused, ledger },
-    recorded: [...recorded, ...released],
+    recorded: [...recorded, ...claims.filter(isReleased)],
     rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
   }
 }
@@ -281,7 +308,7 @@ async function writeStages(
   }
   // No failure holds up a revocation.
   const isSkipped = (change: Change): boolean =>
-    !!change.resource &&
+    (!!change.resource || isDeny(change)) &&
     failed.has(change.resource) &&
     !(change.item ? isDeny(change) : isGrant(change))
   for (const stage of plan.stages) {

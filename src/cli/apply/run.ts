@@ -106,7 +106,8 @@ function handoverAdvice({ rivals }: Plan): string[] {
   if (rivals.length === 0) return []
   return [
     `note: to hand these objects over, repeat the command with ${flags}`,
-    'note: if that is an earlier name of these files, take all its objects with --former-owner',
+    'note: if these files have moved, name them and use --former-owner instead; ' +
+      'else what has left them stays with that owner',
   ]
 }
 
@@ -114,7 +115,7 @@ function handoverAdvice({ rivals }: Plan): string[] {
 function select({ resources }: FileSet, flags: ApplyFlags): Resource[] {
   const demandChoice = (flag: 'cluster' | 'namespace', values: (string | undefined)[]): void => {
     const names = [...new Set(values)].filter((name) => name !== undefined)
-    const isKnown = flags[flag]?.split(',').some((name) => names.includes(name))
+    const isKnown = flags[flag]?.split(',').every((name) => names.includes(name))
     if (names.length > 0 && !(isKnown ?? names.length === 1))
       throw new UsageError(`The files name the ${flag}s ${names.join(', ')}; choose with --${flag}`)
   }
@@ -151,7 +152,7 @@ function doubtOf({ changes }: Plan, { resources, blanks }: FileSet): string | nu
   // Nothing to read is more often a failed checkout or decryption than a wish.
   const [blank] = resources.length === 0 ? ['the set'] : blanks
   if (blank === undefined || deletions.every(({ resource }) => resource)) return null
-  return `${counted(deletions.length, 'deletion')} may follow only because ${blank} is empty`
+  return `${counted(deletions.length, 'deletion')} may follow only because ${blank} has no resource`
 }
 
 /** Makes the cluster match the files. */
@@ -162,25 +163,24 @@ export async function applyFiles(
 ): Promise<void> {
   const owners = new Owners(flags)
   const files = await readFiles(paths, io, owners)
-  const [partial] = owners.partial
   if (flags.prune && owners.hasPipe)
     throw new UsageError('A pipe has no name, so --prune needs --owner')
-  if ((flags.prune ?? flags.formerOwner) && partial !== undefined)
-    throw new UsageError(`--prune and --former-owner need the whole set; pass ${partial}`)
   if (flags.formerOwner && owners.name === undefined)
     throw new UsageError(`--former-owner needs one new name, in ${OWNER_FILE} or as --owner`)
+  if (flags.formerOwner && files.resources.some(({ metadata }) => isPaused(metadata)))
+    throw new UsageError('A paused resource would keep its former owner; end the pause first')
   await refuse(io, files.faults)
   const resources = select(files, flags)
   if (resources.length === 0) await io.err.write('warning: the files declare no resource\n')
   const skipped = files.others.length + resources.filter((one) => isPaused(one.metadata)).length
   const show = async (plan: Plan): Promise<void> => {
-    const needsName = owners.hasUnnamed && plan.changes.length > 0
+    const needsName = owners.name === undefined && plan.changes.length > 0
     await printFaults(io, plan.warnings, 'warning: ')
     await refuse(io, plan.faults, handoverAdvice(plan))
     await printLines(io.err, [
       ...(skipped > 0 ? [`note: skipped ${counted(skipped, 'foreign or paused object')}`] : []),
       ...(needsName
-        ? [`note: these files are known by their place; name them in ${OWNER_FILE}`]
+        ? [`note: these files have no name; give it in ${OWNER_FILE} or as --owner`]
         : []),
       ...plan.kept.map(
         ([one, why]) => `note: ${labelOf(one)} has left the files and stays; ${why}`,
@@ -195,7 +195,11 @@ export async function applyFiles(
     const options: Options = {
       covers: owners.covers,
       // The check of a pipe, such as that of an export, is a comparison and names no owner.
-      isSibling: flags.check && owners.hasPipe ? () => true : owners.isSibling,
+      isSibling: () => flags.check === true && owners.hasPipe,
+      neighbours: files.resources.filter(
+        ({ metadata }) =>
+          !selects(flags, metadata) && selects(flags, { ...metadata, namespace: undefined }),
+      ),
       takes: owners.takes,
       heir: owners.name,
       prunes: flags.prune === true,
@@ -225,7 +229,7 @@ export async function applyFiles(
     if (isPreview) {
       const shown = await plan()
       await show(shown)
-      if (!flags.check || shown.changes.length + shown.excess.length === 0) return
+      if (!flags.check || shown.changes.length + shown.excess.length + shown.lockouts === 0) return
       throw new CheckFailedError('The cluster differs from the files')
     }
     const [{ changes }, faults] = await attempt(await plan())

@@ -78,15 +78,75 @@ test('files without a name are refused in another place', async () => {
   await apply('one --check', 2)
 })
 
-test('a part of a set changes only its own resources', async () => {
-  save('stratalog.owner', 'parts')
-  save('a.yaml', resource('User', 'part', { acls: [rule('a', 'Read')] }))
-  save('b.yaml', resource('Acl', 'more', { principal: 'part', acls: [rule('b', 'Read')] }))
+test('a run has one whole set', async () => {
+  save('one/stratalog.owner', 'parts')
+  for (const name of ['a', 'b']) save(`one/${name}.yaml`, resource('User', `part-${name}`))
+  expect(await apply('one/a.yaml --check', 2)).toContain('a part of the set parts')
+  expect(await apply('', 2)).toContain('its folder alone')
+  await apply('one')
+  rmSync(stage.path(`${folder}/one/b.yaml`))
+  await apply('one/a.yaml --check', 3)
+  save('one/sub/stratalog.owner', 'parts')
+  expect(await apply('one/sub --prune', 2)).toContain('lies inside')
+})
+
+test('a deny and a role outlast their resource until a prune', async () => {
+  const deny = { principal: 'held', acls: [{ ...rule('pay', 'Read'), type: 'deny' }] }
+  save('a.yaml', resource('User', 'held', { acls: [] }))
+  save('b.yaml', resource('Acl', 'no', deny), resource('Role', 'held', { members: ['held'] }))
   await apply()
-  save('a.yaml', resource('User', 'part', { acls: [] }))
-  expect(await apply('a.yaml --prune', 2)).toContain('whole set')
-  expect((await apply('a.yaml')).match(/Topic:\w/g)).toEqual(['Topic:a'])
-  await apply(' --check --prune')
+  save('b.yaml')
+  expect(await apply()).toContain('No changes')
+  await apply(' --prune', 2)
+})
+
+test('a user and a role pass to a new owner only as a whole', async () => {
+  const acls = [rule('whole', 'Read')]
+  save('a.yaml', resource('User', 'whole', { acls }), resource('Role', 'whole', { acls }))
+  await apply('a.yaml --owner first')
+  for (const kind of ['Role', 'User'] as const) {
+    save('b.yaml', resource(kind, 'whole'))
+    await apply('b.yaml', 2)
+    expect(await apply('b.yaml --take-from first')).toContain(`- acl Allow ${kind}:whole`)
+  }
+})
+
+test("a handover deletes none of the other owner's data", async () => {
+  save('a.yaml', resource('Topic', 'lent'))
+  await apply(' --owner lender')
+  const claim = { type: 'topic', name: 'lent', owner: 'heir', parent: 'Topic/lent', isOwn: false }
+  await record('["heir","topic","lent"]', claim)
+  save('a.yaml')
+  const flags = '--owner heir --take-from lender --prune --yes'
+  expect(await apply(`a.yaml ${flags}`)).toContain('No changes')
+})
+
+test('a deny stays if the revocation of its user fails', async () => {
+  const acls = [{ ...rule('barred', 'Read'), type: 'deny' }, rule('granted', 'Read')]
+  save('a.yaml', resource('User', 'temp', { authentication: 'certificate', acls }))
+  await apply()
+  save('a.yaml')
+  vi.spyOn(DRIVERS.login, 'write').mockImplementationOnce(({ fail }, changes) =>
+    Promise.resolve(changes.forEach((one) => fail(one, 'refused'))),
+  )
+  await apply(' --prune --yes', 1)
+  expect((await stage.ok('acl list')).match(/barred|granted/g)).toEqual(['barred'])
+})
+
+test('two resources give a user a password and a certificate', async () => {
+  const card = { userName: 'dual', authentication: 'certificate' }
+  save('a.yaml', resource('User', 'dual'), resource('User', 'dual-tls', card))
+  await apply()
+  await apply(' --check')
+})
+
+test('a user who returns gets a new password', async () => {
+  save('a.yaml', resource('User', folder))
+  await apply()
+  const leaked = stage.read(`secrets/${folder}/password`)
+  await stage.ok(`user delete ${folder}`)
+  await apply()
+  await expect(logIn(leaked)).rejects.toThrow()
 })
 
 test("another set may deny a user's access, but not add to its list", async () => {
@@ -152,12 +212,14 @@ test('no file reaches the administrator by its name, or prunes one that it has a
 })
 
 test('namespaces need a choice, and a prune keeps to it', async () => {
+  save('a.yaml', resource('Topic', 'dev'), resource('Topic', 'prod'))
+  await apply()
   save(
     'a.yaml',
     ...['dev', 'prod'].map((namespace) => resource('Topic', namespace, {}, { namespace })),
   )
   expect(await apply('', 2)).toContain('--namespace')
-  await apply(' --namespace dev,prod')
+  await apply(' --namespace dev,prd', 2)
   expect(await apply(' --namespace prod --prune --yes')).toContain('No changes')
 })
 
@@ -166,6 +228,8 @@ test.each([
   '\0GITCRYPT\0abc',
   '{"data": "ENC[AES256_GCM,data:x]", "sops": {}}',
   '',
+  '404: Not Found',
+  '# generated\n---\n',
 ])('a file that holds %j deletes nothing', async (text) => {
   save('a.yaml', resource('User', folder))
   save('b.yaml', resource('Topic', folder))
@@ -183,6 +247,8 @@ test('ciphertext and placeholders are no passwords', async () => {
   save(`../secrets/${folder}/password`, 'plain')
   await apply()
   await logIn('plain')
+  save(`../secrets/${folder}/.cluster`, 'another')
+  await apply('', 2)
 })
 
 test('a Secret counts only if it is sure to be of the chosen cluster', async () => {

@@ -1,13 +1,22 @@
 // Revokes users, and the certificates of those that no longer have one. Files never admit a revoked
 // user again, because that would revive all its old credentials.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { KafkaError } from '../../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { AccessChange } from '../../../ports/admin/security.ts'
 import { certificatesOf, userPrincipal } from '../../../security/identity.ts'
 import { changeAccess, revokedSubjects } from '../../client/access.ts'
 import { commandLine } from '../../shell.ts'
-import { keyOf, type Change, type Driver, type Fields, type Item, type State } from '../model.ts'
+import {
+  keyOf,
+  type Change,
+  type Claim,
+  type Driver,
+  type Fields,
+  type Item,
+  type State,
+} from '../model.ts'
 import type { Fault } from '../resource.ts'
+import { listsOf } from './rights.ts'
 
 /** The fields of a revoked login. */
 export const REVOKED: Fields = { revoked: 'true' }
@@ -26,6 +35,30 @@ export function lockedOut(items: readonly Item[], states: ReadonlyMap<string, St
       const remedy = commandLine('stratalog', 'user', 'admit', subject)
       return { origin, path: [], message: `${subject} is revoked until you run: ${remedy}` }
     })
+}
+
+/** Warns of certificates that a change revives, or that may stand beside a new password. */
+export function oldCertificates(
+  changes: readonly Change[],
+  states: readonly State[],
+  claims: readonly Claim[],
+): Fault[] {
+  const granted = new Set(states.flatMap(listsOf))
+  const known = new Set(claims.map(keyOf))
+  return changes.flatMap(({ type, name, item, state, edits }) => {
+    if (item === undefined) return []
+    const warning = (message: string): Fault => ({
+      origin: item.resource.origin,
+      path: [],
+      message,
+    })
+    if (type === 'login' && edits.some(({ to }) => to === undefined))
+      return warning(`earlier certificates of ${name} work again, unless their keys are revoked`)
+    const hadRights = granted.has(`acl ${userPrincipal(name)}`) && !known.has(`login ${name}`)
+    if (type !== 'user' || state || !hadRights) return []
+    const remedy = commandLine('stratalog', 'user', 'revoke', certificatesOf(userPrincipal(name)))
+    return warning(`${name} had rights without a password; end any certificate with: ${remedy}`)
+  })
 }
 
 const requestsOf = ({ name, edits }: Change): AccessChange[] =>
@@ -53,6 +86,7 @@ export const logins: Driver = {
       for (const request of requestsOf(change)) {
         demandLead?.()
         const problem = await changeAccess(client, request).catch((error: unknown) => {
+          if (error instanceof OperatingError) return error.message
           if (!(error instanceof KafkaError)) throw error
           // Brokers without logins accept no certificate.
           const isMoot =

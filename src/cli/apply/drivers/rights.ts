@@ -111,7 +111,11 @@ export function listsOf(item: Named): [own: string, ...others: string[]] {
 
 /** Complete lists. They exist only in the ledger. */
 export const lists: Driver = {
-  label: (name) => name.replace(/^acl/, 'of the ACLs of').replace(/^member/, 'of the members of'),
+  label: (name) =>
+    name
+      .replace(/^acl/, 'of the ACLs of')
+      .replace(/^member/, 'of the members of')
+      .replace(/^Role:/, 'of $&'),
   read: (_, wanted) =>
     Promise.resolve(
       [...(wanted?.keys() ?? [])].map((name) => ({ type: 'list', name, fields: {} })),

@@ -17,17 +17,21 @@ export interface FileSet {
   /** Kubernetes objects of other kinds. */
   readonly others: Parsed[]
   readonly faults: Fault[]
-  /** The files without any text, as a failed decryption leaves them. */
+  /** The files and folders that may have held resources, and now show none. */
   readonly blanks: string[]
 }
 
 /** Yields relative paths. Hidden entries are skipped, which covers the copies in a ConfigMap. */
-async function* filesBelow(folder: string, below = ''): AsyncGenerator<string> {
-  for (const name of (await readdir(join(folder, below))).sort()) {
+async function* filesBelow(folder: string, blanks: string[], below = ''): AsyncGenerator<string> {
+  const names = await readdir(join(folder, below))
+  if (names.length === 0) blanks.push(join(folder, below))
+  for (const name of names.sort()) {
     if (/^(\.|node_modules$|kustomization\.ya?ml$)/.test(name)) continue
     const path = below + name
-    if ((await stat(join(folder, path))).isDirectory()) yield* filesBelow(folder, `${path}/`)
+    if ((await stat(join(folder, path))).isDirectory())
+      yield* filesBelow(folder, blanks, `${path}/`)
     else if (/\.(ya?ml|json)$/i.test(name) || name === OWNER_FILE) yield path
+    else if (/\.ya?ml\.\w+$/i.test(name)) blanks.push(join(folder, path))
   }
 }
 
@@ -49,7 +53,7 @@ const isResourceLike = ({ value }: Parsed): boolean =>
 const isOpaque = (text: string, [first]: readonly Parsed[]): boolean =>
   isRecord(first?.value)
     ? 'sops' in first.value && typeof first.value['data'] === 'string'
-    : first !== undefined && !/^\s*(\[|- )/m.test(text)
+    : first !== undefined && !/^\s*([["]|- )/m.test(text)
 
 /** Reads and validates files, folders and `-`. */
 export async function readFiles(
@@ -57,31 +61,39 @@ export async function readFiles(
   io: Io,
   owners: Owners,
 ): Promise<FileSet> {
+  const set: FileSet = { resources: [], others: [], faults: [], blanks: [] }
   const files = new Map<string, { path: string; owner: string; isNamed: boolean }>()
   for (const path of paths) {
     await reading(path, async () => {
       const found = path === '-' ? null : await stat(path)
       const isFolder = found?.isDirectory() === true
       if (!isFolder && found?.isFile() !== true)
-        return void files.set(path, { path, owner: owners.addPipe(), isNamed: true })
+        return void files.set(path, { path, owner: await owners.addPipe(), isNamed: true })
       const folder = isFolder ? path : dirname(path)
       if (isFolder) await owners.addFolder(folder)
-      for await (const name of isFolder ? filesBelow(folder) : [basename(path)]) {
+      for await (const name of isFolder ? filesBelow(folder, set.blanks) : [basename(path)]) {
         const owner = await owners.addFile(folder, name)
         const file = { path: join(folder, name), owner, isNamed: !isFolder }
         if (basename(name) !== OWNER_FILE) files.set(await realpath(file.path), file)
       }
     })
   }
-  const set: FileSet = { resources: [], others: [], faults: [], blanks: [] }
+  const { root } = owners
+  // A part of a set cannot tell what has left it.
+  for await (const name of root ? filesBelow(root, set.blanks) : []) {
+    if (name !== OWNER_FILE && !files.has(await realpath(join(root ?? '', name))))
+      throw new UsageError(`These files are a part of the set ${owners.name}; apply ${root}`)
+  }
+  if (root) await owners.addFolder(root)
   for (const { path, owner, isNamed } of files.values()) {
     const text = await reading(path, async () =>
       textOf(await (path === '-' ? buffer(io.input) : readFile(path))),
     )
     const { documents, faults } = parseDocuments(text, path, { owner, folder: dirname(path) })
     set.faults.push(...faults)
-    if (text.trim() === '') set.blanks.push(path)
-    if (!isNamed && !documents.some(isResourceLike)) {
+    const hasObjects = documents.some(isResourceLike)
+    if (documents.length === 0 || !(hasObjects || path.endsWith('.json'))) set.blanks.push(path)
+    if (!isNamed && !hasObjects) {
       const message = 'it is encrypted, or no YAML; decrypt it, or move it out of the folder'
       if (isOpaque(text, documents))
         set.faults.push({ origin: { owner, locate: () => path }, path: [], message })

@@ -1,11 +1,12 @@
 // Finds the secrets that files name, and stores new passwords. A secret belongs to one cluster.
 import { existsSync } from 'node:fs'
+import { rename } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import { textOf } from '../../../base/text.ts'
 import type { Io } from '../../io.ts'
-import { randomSecret, replaceFile, writeSecret } from '../../secure/private-files.ts'
-import { readSecret, readText } from '../../text-files.ts'
+import { randomSecret, replaceFile } from '../../secure/private-files.ts'
+import { readText } from '../../text-files.ts'
 import type { FileSet } from './files.ts'
 import type { Metadata } from '../kinds.ts'
 import type { Sources } from '../model.ts'
@@ -38,19 +39,31 @@ function findSecret(
   resource: Resource,
   name: string,
 ): KubernetesSecret | undefined {
+  const chosen = files.resources.filter(({ metadata }) => selects(flags, metadata))
+  const cluster = chosen.map(({ metadata }) => clusterOf(metadata)).find(Boolean)
   const found = files.others.flatMap(({ value, origin }) => {
     const { kind, metadata } = value as KubernetesSecret
     if (kind !== 'Secret' || metadata?.name !== name) return []
-    const isUsable = selects(flags, metadata) && canUse(resource, metadata)
-    return isUsable ? { ...(value as KubernetesSecret), metadata, place: origin.locate([]) } : []
+    const isUsable =
+      selects(flags, metadata) && agree(cluster, clusterOf(metadata)) && canUse(resource, metadata)
+    return isUsable
+      ? {
+          ...(value as KubernetesSecret),
+          metadata,
+          place: origin.locate([]),
+          home: JSON.stringify([origin.folder, metadata]),
+        }
+      : []
   })
   const plain = found.filter((one) => !('sops' in one))
   const [secret] = plain
   if (secret === undefined) return undefined
   const remedy = 'give each Secret the label or the namespace of its cluster'
-  if (new Set(plain.map(({ data, stringData }) => JSON.stringify([data, stringData]))).size > 1)
+  // A decrypted copy may lie beside its original.
+  const rivals = found.filter((one) => plain.includes(one) || one.home !== secret.home)
+  if (new Set(rivals.map(({ data, stringData }) => JSON.stringify([data, stringData]))).size > 1)
     throw new UsageError(
-      `The Secret ${name} is in ${plain.map((one) => one.place).join(' and ')}; ${remedy}`,
+      `The Secret ${name} is in ${rivals.map((one) => one.place).join(' and ')}; ${remedy}`,
     )
   const isRival = (other: Resource): boolean =>
     !selects(flags, other.metadata) &&
@@ -73,6 +86,11 @@ export function fileSources(
   /** Returns the id of the cluster that a folder's password was made for. */
   const homeOf = async (user: string): Promise<string | null> =>
     existsSync(pathOf(user, '.cluster')) ? readValue(pathOf(user, '.cluster'), 'the file') : null
+  const storedPath = async (name: string, key: string, { metadata }: Resource): Promise<string> => {
+    if (flags.namespace?.includes(',')) return pathOf(metadata.namespace ?? '', name, key)
+    const isForeign = ((await homeOf(name)) ?? clusterId) !== clusterId
+    return isForeign ? pathOf(name, clusterId, key) : pathOf(name, key)
+  }
   return {
     text: (path, { origin }) => readText(resolve(origin.folder ?? '', path), 'the file'),
     async secret({ env, file = '', secretKeyRef }, resource) {
@@ -82,7 +100,7 @@ export function fileSources(
       const { name, key } = secretKeyRef
       const found = findSecret(files, flags, resource, name)
       if (found === undefined)
-        return readValue(pathOf(name, key), `the decrypted Secret ${name} from`)
+        return readValue(await storedPath(name, key, resource), `the decrypted Secret ${name} from`)
       const [plain, encoded] = [found.stringData?.[key], found.data?.[key]]
       if (typeof plain === 'string') return plain
       if (typeof encoded === 'string' && /^[A-Za-z\d+/=\s]*$/.test(encoded))
@@ -93,12 +111,13 @@ export function fileSources(
       const first = pathOf(user, 'password')
       if (!existsSync(first)) await replaceFile(pathOf(user, '.cluster'), clusterId)
       const path = (await homeOf(user)) === clusterId ? first : pathOf(user, clusterId, 'password')
-      if (!existsSync(path)) {
-        await replaceFile(join(dirname(path), '.gitignore'), '*\n')
-        await writeSecret(path, randomSecret())
-      }
+      const password = randomSecret()
+      await replaceFile(join(dirname(path), '.gitignore'), '*\n')
+      // That of an earlier user with this name may have leaked.
+      if (existsSync(path)) await rename(path, `${path}.old`)
+      await replaceFile(path, `${password}\n`)
       await io.err.write(`note: the password of ${user} is in ${path}\n`)
-      return readSecret(path, 'the password')
+      return password
     },
   }
 }

@@ -1,4 +1,4 @@
-// Names the owner of files. The name comes from `--owner`, or from the nearest stratalog.owner.
+// Names the owner of files. The name comes from `--owner`, or from a file stratalog.owner.
 //
 // A file without a name is known by its place: its git remote and path, or else its host and path.
 // A named set inherits what was recorded under the places of its files.
@@ -52,81 +52,72 @@ function validName(name: string, source: string): string {
   throw new UsageError(`${source} takes one name of letters, digits, '.', '_' and '-'`)
 }
 
-/** The owners of one run's files. */
+/** Returns the folders at and above an absolute one that name a set. */
+const rootsOf = (folder: string): string[] => [
+  ...(existsSync(join(folder, OWNER_FILE)) ? [folder] : []),
+  ...(dirname(folder) === folder ? [] : rootsOf(dirname(folder))),
+]
+
+/** The owners of one run's files. A run has one named set, or only files without a name. */
 export class Owners implements Ownership {
+  /** The name of the set. */
+  name: string | undefined
+  /** The folder whose file gives the name. Null if there is none. */
+  root: string | null | undefined
   readonly #flags: SetFlags
-  /** The names and places whose files the run has all. */
-  readonly #whole = new Set<string>()
-  /** The folder of each name in a file. */
-  readonly #roots = new Map<string, string>()
+  /** The places of the run's files. */
+  readonly #files = new Set<string>()
+  /** The place of each folder. */
   readonly #places = new Map<string, string>()
+  /** The folders that the run has in full, by their places. */
   readonly #folders = new Map<string, string>()
-  /** Whether a file has no name. */
-  hasUnnamed = false
 
   constructor(flags: SetFlags) {
     this.#flags = flags
-    if (flags.owner !== undefined) this.#whole.add(validName(flags.owner, '--owner'))
-  }
-
-  /** The folders of the named sets that the run has only a part of. */
-  get partial(): string[] {
-    return [...this.#roots].flatMap(([name, root]) => (this.#whole.has(name) ? [] : root))
+    this.name = flags.owner === undefined ? undefined : validName(flags.owner, '--owner')
   }
 
   /** Whether the run reads a pipe that has no name. */
   get hasPipe(): boolean {
-    return this.#whole.has(PIPE)
+    return this.#files.has(PIPE)
   }
 
   /** Returns the owner of a pipe. */
-  addPipe(): string {
-    const owner = this.#flags.owner ?? PIPE
-    this.#whole.add(owner)
-    return owner
+  async addPipe(): Promise<string> {
+    await this.#enter([])
+    this.#files.add(this.name ?? PIPE)
+    return this.name ?? PIPE
   }
 
   /** Notes a folder that the run has in full. */
   async addFolder(folder: string): Promise<void> {
+    await this.#enter(rootsOf(resolve(folder)))
     this.#folders.set(await this.#placeOf(folder), folder)
-    await this.#nameOf(resolve(folder))
   }
 
   /** Returns the owner of a file below a folder. */
   async addFile(folder: string, path: string): Promise<string> {
+    await this.#enter(rootsOf(dirname(resolve(folder, path))))
     const place = (await this.#placeOf(folder)) + path
-    const name = await this.#nameOf(dirname(resolve(folder, path)))
-    this.#whole.add(place)
-    this.hasUnnamed ||= name === undefined
-    return name ?? place
+    this.#files.add(place)
+    return this.name ?? place
   }
 
   readonly covers = (claim: Claim): boolean => {
     // Older versions have put the value of --cluster before the owner.
-    const { cluster = null, formerOwner = [] } = this.#flags
+    const { cluster = '', formerOwner = [] } = this.#flags
     const prefix = `${cluster} in `
     const owner = claim.owner.slice(claim.owner.startsWith(prefix) ? prefix.length : 0)
     const wasDeleted = ([place, folder]: [string, string]): boolean =>
       owner.startsWith(place) && !existsSync(join(folder, owner.slice(place.length)))
-    if (formerOwner.some((pattern) => namesOwner(pattern, claim))) return true
-    return (
-      isSelected(this.#flags, claim) &&
-      (this.#whole.has(owner) || [...this.#folders].some(wasDeleted))
-    )
+    if (!isSelected(this.#flags, claim)) return false
+    if (owner === this.name || this.#files.has(owner)) return true
+    const isFormer = owner !== PIPE && formerOwner.some((one) => namesOwner(one, claim))
+    return isFormer || [...this.#folders].some(wasDeleted)
   }
-
-  readonly isSibling = (claim: Claim): boolean =>
-    this.#roots.has(claim.owner) && isSelected(this.#flags, claim)
 
   readonly takes = (claim: Claim): boolean =>
-    this.isSibling(claim) || (this.#flags.takeFrom ?? []).some((one) => namesOwner(one, claim))
-
-  /** The one name of the run's files, if they have one. */
-  get name(): string | undefined {
-    return this.#roots.size === 1 && !this.hasUnnamed
-      ? [...this.#roots.keys()][0]
-      : this.#flags.owner
-  }
+    (this.#flags.takeFrom ?? []).some((one) => namesOwner(one, claim))
 
   async #placeOf(folder: string): Promise<string> {
     const place = this.#places.get(folder) ?? (await placeOf(folder))
@@ -134,16 +125,14 @@ export class Owners implements Ownership {
     return place
   }
 
-  async #nameOf(folder: string): Promise<string | undefined> {
-    const { owner } = this.#flags
-    const path = join(folder, OWNER_FILE)
-    if (!existsSync(path)) return dirname(folder) === folder ? owner : this.#nameOf(dirname(folder))
-    const name = validName((await readText(path, 'the name in')).trim(), path)
-    if (owner !== undefined) throw new UsageError(`${path} names these files; drop --owner`)
-    this.#roots.set(name, folder)
-    const isBelow = (given: string): boolean =>
-      join(folder, '/').startsWith(join(resolve(given), '/'))
-    if ([...this.#folders.values()].some(isBelow)) this.#whole.add(name)
-    return name
+  async #enter([root = null, outer]: readonly (string | null)[]): Promise<void> {
+    const path = join(root ?? this.root ?? '', OWNER_FILE)
+    if (outer) throw new UsageError(`${path} lies inside the set of ${outer}; move or remove it`)
+    if (this.root === root) return
+    if (this.root !== undefined) throw new UsageError(`${path} names a set; apply its folder alone`)
+    this.root = root
+    if (root === null) return
+    if (this.name !== undefined) throw new UsageError(`${path} names these files; drop --owner`)
+    this.name = validName((await readText(path, 'the name in')).trim(), path)
   }
 }
