@@ -1,7 +1,7 @@
 // Orders the changes of a run. Wherever it stops, a credential has no right that it lacks both
 // before and after the run. It does no I/O.
 //
-// A grant comes before the revocations, so a replaced rule leaves no gap. It waits if it would reach
+// A grant comes before the revocations, so a replaced rule leaves no gap. It waits if it reaches
 // someone who is about to lose its path: the holder of an old password, or a member who leaves a
 // role whose rights change.
 import { aclOf, isDeny, memberOf } from './drivers/rights.ts'
@@ -30,8 +30,12 @@ function tangledMembers(changes: readonly Change[], states: readonly State[]): S
   return new Set(changes.filter((change) => change.type === 'member' && isTangled(change)))
 }
 
-/** Groups the changes into stages of one type each. */
-export function stagesOf(changes: readonly Change[], states: readonly State[]): Change[][] {
+/** Groups the changes into stages of one type each. The caller needs its rights throughout. */
+export function stagesOf(
+  changes: readonly Change[],
+  states: readonly State[],
+  caller = '',
+): Change[][] {
   const tangled = tangledMembers(changes, states)
   const isReplaced = ({ type, item, state }: Change): boolean =>
     type === 'user' && !!item && !!state
@@ -39,6 +43,7 @@ export function stagesOf(changes: readonly Change[], states: readonly State[]): 
     ...[...tangled].map(({ name }) => memberOf(name)[1]),
     ...changes.filter(isReplaced).map(({ name }) => `User:${name}`),
   ])
+  waiting.delete(`User:${caller}`)
   const isAnyone = (principal: string): boolean => !/^(User:(?!\*$)|Role:)/.test(principal)
   const waitsAlways = [...waiting].some(isAnyone)
   const waits = (principal: string): boolean =>
