@@ -45,7 +45,7 @@ export const namesOwner = (pattern: string, { owner }: Claim): boolean =>
 export const takeFrom = ({ owner }: Claim): string =>
   `take it over with ${commandLine('--take-from', owner)}, or the annotation ${TAKE_FROM}`
 
-/** Returns the key of the user or role that a claim is a part of. Old ledgers have only the parts. */
+/** Returns the key of the user or role that a claim is a part of. Old ledgers have only parts. */
 function holderOf(claim: Claim): string {
   const { type, name, parent } = claim
   if (!/^(User|Role)\//.test(parent)) return ''

@@ -96,7 +96,13 @@ class History {
     const expected = this.#teams.flatMap(accessOf).sort()
     if (!isHandover && String(await this.#actual()) !== String(expected))
       expect((await stage.run(`${line.replace('--prune', '--check')}${flags}`)).code).toBe(3)
-    await stage.ok(line + flags)
+    const { code, err } = await stage.run(line + flags)
+    expect(code, err).toBe(0)
+    // A deleted user who returns with a certificate needs a person's word.
+    for (const admit of err.match(/user admit \S+/g) ?? []) {
+      expect((await stage.run(`${line} --check`)).code).toBe(3)
+      await stage.ok(admit)
+    }
     // The other team's role may still have the user.
     if (isHandover) await stage.ok(this.#save(other))
     for (const [name, user] of team.users) if (!user.hasPassword) this.#certified.add(name)
