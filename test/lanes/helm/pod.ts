@@ -90,6 +90,8 @@ async function filesOf(pod: Pod, source: Source): Promise<(readonly [string, str
 /** Returns the environment of a container. */
 export async function environmentOf(pod: Pod, container: PodContainer): Promise<Strings> {
   const env: Strings = { KUBERNETES_SERVICE_HOST: SERVER_HOST, KUBERNETES_SERVICE_PORT: '6443' }
+  // Container runtimes always set it.
+  env['HOME'] = '/'
   const fields = new Map([
     ['metadata.name', pod.metadata.name],
     ['spec.nodeName', pod.spec.nodeName],
