@@ -277,7 +277,9 @@ export function decide(wanted: Wanted, observed: Observed): Decision {
   if (shape === null) {
     // Volumes outlive their resource, and each may hold records.
     const pods = Math.max(wanted.count, ...members.map(({ id }) => id))
-    return { do: 'apply', shape: { pods, allowsEvictions: true } }
+    // Running pods stay protected until the next pass has judged them.
+    const allowsEvictions = members.length === 0
+    return { do: 'apply', shape: { pods, allowsEvictions } }
   }
   // An adopted cluster may have to grow, so its size is recorded before that changes.
   if (spread === null) return { do: 'record', spread: shape.pods }

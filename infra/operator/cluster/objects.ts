@@ -161,7 +161,8 @@ function withoutTwins(env: readonly Variable[]): Variable[] {
   for (const one of env) {
     const own = `$(${one.name})`
     const value = one.value?.split(own).join(all.get(one.name)?.value ?? own)
-    all.delete(one.name)
+    // It keeps the first place, where later variables can use it, unless it uses others itself.
+    if (one.value?.replaceAll(own, '').includes('$(')) all.delete(one.name)
     all.set(one.name, value === undefined ? one : { ...one, value })
   }
   return [...all.values()]

@@ -93,12 +93,17 @@ async function wouldFound(ports: FoundingPorts, options: BrokerOptions): Promise
 
 async function restore(ports: FoundingPorts, { settings, signal }: BrokerOptions): Promise<void> {
   const { store, telemetry } = ports
-  const { restoreNumber, clusterId, peers, nodeId } = settings.broker
+  const { restoreNumber, clusterId, peers, nodeId, mirrors } = settings.broker
   const founders = new Set([nodeId, ...peers.map(({ id }) => id)]).size
   const permit = async (owner: BucketOwner): Promise<void> => {
     if (clusterId !== null)
       checkOwner(store.traits.url, owner, { clusterId, life: null, generation: 0 })
     if (owner.generation + 1 !== restoreNumber) throw occupied(store, owner)
+    // Their topics would come back empty, and a running cluster would lose them to this one.
+    if (mirrors.length > 0) {
+      const remedy = 'remove store.mirrors until it is done, and read its warnings'
+      throw new OperatingError('refused', `cluster.restore reads only the main store; ${remedy}`)
+    }
     if (await isSilent(ports, signal)) return
     throw new OperatingError(
       'refused',

@@ -127,6 +127,9 @@ export async function writeMetadata(
   else if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
   if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) records.unshift(QUEUE_FEATURE)
+  // A cluster may be set to raise no level by itself. These come last, so they prevail.
+  for (const record of founders > 1 ? imageRecords(image) : [])
+    if (record.kind === 'feature') records.push(record)
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))

@@ -300,16 +300,20 @@ async function writeStages(
   }
 
   const faults: Fault[] = []
-  const failed = new Set<Resource | undefined>()
+  const failed = new Set<Resource | string | undefined>()
+  const parents = new Map(plan.recorded.map((claim) => [keyOf(claim), claim.parent]))
+  // Files fail as a whole. The operator's deleted resources fail one by one.
+  const groupOf = (change: Change): Resource | string | undefined =>
+    change.resource ?? (options.owns && parents.get(keyOf(change)))
   const fail: Run['fail'] = (change, message, field) => {
     undone.add(keyOf(change))
-    failed.add(change.resource)
+    failed.add(groupOf(change))
     faults.push(faultOf(change, message, field))
   }
   // No failure holds up a revocation.
   const isSkipped = (change: Change): boolean =>
     (!!change.resource || isDeny(change)) &&
-    failed.has(change.resource) &&
+    failed.has(groupOf(change)) &&
     !(change.item ? isDeny(change) : isGrant(change))
   for (const stage of plan.stages) {
     for (const change of stage.filter(isSkipped)) fail(change, 'skipped after an error')

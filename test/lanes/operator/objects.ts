@@ -67,13 +67,19 @@ async function keepText(): Promise<void> {
   const env = TEXTS.map((value, at) => ({ name: `V${at}`, value }))
   const map = Object.fromEntries(env.map(({ name, value }) => [name, value]))
   const twin = { name: 'STRATALOG_LISTENERS', value: '$(STRATALOG_LISTENERS),X://:1' }
-  const brokers = { env: [twin, ...env], podAnnotations: map, serviceAccountAnnotations: map }
+  const pod = { name: 'POD_NAME', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }
+  const brokers = { env: [twin, pod, ...env], podAnnotations: map, serviceAccountAnnotations: map }
   await declare({ ...VALUES, brokers: { ...brokers, settings: map } })
   await rest()
   const { metadata, spec } = JSON.parse(await field(SET, '.spec.template'))
   const [container] = spec.containers as [{ env: typeof env; args: string[] }]
   assert.deepEqual(container.env.slice(-env.length), env)
-  assert.match(container.env.at(-env.length - 1)?.value ?? '', /^SASL_SSL.*9292,X:/)
+  assert.match(
+    container.env.find(({ name }) => name === twin.name)?.value ?? '',
+    /^SASL_SSL.*9292,X:/,
+  )
+  const names = container.env.map(({ name }) => name)
+  assert(names.indexOf('POD_NAME') < names.indexOf(twin.name), 'It must precede its uses')
   assert.partialDeepStrictEqual(metadata.annotations, map)
   assert.deepEqual(JSON.parse(await field('sa/stratalog', '.metadata.annotations')), map)
   for (const { name, value } of env) assert(container.args.includes(`--set=${name}=${value}`))

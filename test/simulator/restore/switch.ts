@@ -70,6 +70,25 @@ export const STORIES: Readonly<Record<string, (cluster: SimCluster) => Promise<v
     await checkRestored(cluster)
   },
 
+  async 'A cluster that holds its levels gets them back'(cluster) {
+    const member = () => cluster.machine(1).broker.member
+    const steps = [{ name: 'auto.feature.upgrade.enable', operation: 0, value: 'false' }]
+    await member().controller.alterConfigs([{ resourceType: 4, resourceName: '', steps }], false)
+    await cluster.sleep(25_000)
+    const levels = () => [...member().image().state.features.values()].sort()
+    const before = levels()
+    loseDisks(cluster, 1)
+    await cluster.startAll()
+    same(levels(), before)
+  },
+
+  async 'Brokers with a mirror do not restore'(cluster) {
+    loseDisks(cluster, 1)
+    cluster.machine(1).settings['store.mirrors'] = 'cold=s3://cold'
+    await rejects(cluster.startAll(), /remove store.mirrors/)
+    same(await generationOf(cluster), 0)
+  },
+
   async 'A number restores only once'(cluster) {
     loseDisks(cluster, 1)
     await cluster.startAll()
