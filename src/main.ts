@@ -167,8 +167,8 @@ async function assemble(
     compression: createCompression(),
   }
   const stores: NamedStore[] = []
+  const encrypts = encryptsBucket(settings.read)
   const open = async (): Promise<NamedStore[]> => {
-    const encrypts = encryptsBucket(settings.read)
     const keys = keyring?.withCipher(yieldingCipher(createCipher())) ?? null
     for (const { name, store } of await openStores(values, options, thread)) {
       stores.push({ name, store: encryptedStore(store, keys, { encrypts, clock: ports.clock }) })
@@ -230,7 +230,7 @@ async function assemble(
     const { prepareFounding } = await import('./broker/history/founding.ts')
     const [main] = await openStores({ ...values, mirrors: [] }, options, new StoreThread())
     const raw = must(main, 'The main store is first').store
-    const store = encryptedStore(raw, keyring, { clock: ports.clock })
+    const store = encryptedStore(raw, keyring, { encrypts, clock: ports.clock })
     // The broker registers the same metrics again.
     const own = createTelemetry({ level: options.logLevel ?? 'warn', processMetrics: false })
     await prepareFounding({ ...brokerPorts, store, telemetry: own }, brokerOptions).finally(() =>

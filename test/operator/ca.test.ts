@@ -82,7 +82,11 @@ beforeAll(async () => {
   const spec = { authentication: 'certificate' }
   const metadata = { name: 'app', annotations: { 'stratalog.io/super-user': 'true' } }
   await kube.save({ ...STRATALOG, kind: 'User', metadata, spec })
+  // A revoked user keeps its old Secret, and must hold up no step.
+  const thief = { ...STRATALOG, kind: 'User', metadata: { name: 'thief' } }
+  await kube.save({ ...thief, spec })
   await applyUsers()
+  await kube.patch(thief, { spec: { revoked: true } })
   await settled()
   await mount(...BROKERS)
 })

@@ -24,6 +24,7 @@ async function laggingUser(
   const old = record.step === 'issue' ? record.cas.client?.old : undefined
   for (const type of typesOf(settings).filter(({ kind }) => kind.endsWith('User'))) {
     for (const user of (await kube.list(type).catch(orAbsent)) ?? []) {
+      if ((user.spec as { readonly revoked?: boolean } | undefined)?.revoked) continue
       const secret = await kube.get(SECRET, user.metadata.name)
       if (secret === null || !isOwnedBy(secret, user)) continue
       const [ca, own] = [secretText(secret, 'ca.crt'), secretText(secret, 'user.crt')]

@@ -92,7 +92,7 @@ export class Application {
     const missing = new Missing(cluster, (await client.metadata([])).clusterId, claims)
     await missing.see(kube, own)
     const isManaged = (one: Claim): boolean =>
-      one.type === 'user' && (one.isProvided ?? one.isOwn) && claimantOf(one) !== ''
+      one.type === 'user' && one.isProvided === true && claimantOf(one) !== ''
     const home: Home = {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),

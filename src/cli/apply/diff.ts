@@ -132,7 +132,7 @@ function diffDeclared(
       namespace: metadata.namespace,
     }
     const facts = { isOwn: isNew || wasOwn, id: state?.id, fingerprint, method }
-    const wasProvided = own.some((x) => x.isProvided ?? (x.isOwn && x.owner === origin.owner))
+    const wasProvided = own.some(({ isProvided }) => isProvided)
     const marks = policy.owns &&
       type === 'user' && { isProvided: Boolean(item.secret) || wasProvided }
     return { type, name, owner: origin.owner, ...place, ...facts, ...marks }

@@ -86,7 +86,7 @@ export interface Claim extends Named {
   /** A short, slow hash of a secret that the cluster cannot confirm. */
   readonly fingerprint?: string | undefined
   readonly method?: Method | undefined
-  /** Whether the operator has taken the password from a Secret. Older claims have only `isOwn`. */
+  /** Whether the operator has taken the password from a Secret. */
   readonly isProvided?: boolean | undefined
   /** The resource's label and namespace, by which a run can select it. */
   readonly cluster?: string | undefined

@@ -38,7 +38,7 @@ export function stagesOf(
 ): Change[][] {
   const tangled = tangledMembers(changes, states)
   const isReplaced = ({ type, item, state }: Change): boolean =>
-    type === 'user' && !!item && !!state
+    type === 'user' && Boolean(item && state)
   const waiting = new Set([
     ...[...tangled].map(({ name }) => memberOf(name)[1]),
     ...changes.filter(isReplaced).map(({ name }) => `User:${name}`),

@@ -243,7 +243,12 @@ export async function makePlan(
     ...difference,
     claims: difference.claims.filter((one) => !isReleased(one)),
     lockouts: lockouts.length,
-    ...{ stages, changes: stages.flat(), faults, warnings, refused, ledger },
+    stages,
+    changes: stages.flat(),
+    faults,
+    warnings,
+    refused,
+    ledger,
     recorded: [...recorded, ...claims.filter(isReleased)],
     rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
   }
@@ -312,7 +317,7 @@ async function writeStages(
   }
   // No failure holds up a revocation.
   const isSkipped = (change: Change): boolean =>
-    (!!change.resource || isDeny(change)) &&
+    (change.resource !== undefined || isDeny(change)) &&
     failed.has(groupOf(change)) &&
     !(change.item ? isDeny(change) : isGrant(change))
   for (const stage of plan.stages) {

@@ -126,9 +126,10 @@ test('a deny stays if the revocation of its user fails', async () => {
   save('a.yaml', resource('User', 'temp', { authentication: 'certificate', acls }))
   await apply()
   save('a.yaml')
-  vi.spyOn(DRIVERS.login, 'write').mockImplementationOnce(({ fail }, changes) =>
-    Promise.resolve(changes.forEach((one) => fail(one, 'refused'))),
-  )
+  vi.spyOn(DRIVERS.login, 'write').mockImplementationOnce(({ fail }, changes) => {
+    for (const one of changes) fail(one, 'refused')
+    return Promise.resolve()
+  })
   await apply(' --prune --yes', 1)
   expect((await stage.ok('acl list')).match(/barred|granted/g)).toEqual(['barred'])
 })
