@@ -26,6 +26,7 @@ const USERS = [
   'leaked',
   'keyed',
   'moved',
+  'carded',
 ]
 const site = new Site()
 
@@ -241,9 +242,9 @@ test.each([
   ],
   [
     "A user's move to a password",
-    'moved',
+    'carded',
     /^certificate/,
-    () => site.stage.ok('user revoke Certificate:moved'),
+    () => site.stage.ok('user revoke Certificate:carded'),
   ],
   [
     'An edit of the auth file',
