@@ -306,6 +306,8 @@ async function writeStages(
 
   const faults: Fault[] = []
   const failed = new Set<Resource | string | undefined>()
+  // A password waits only for its user's limits, because its Secret may have changed already.
+  const unlimited: typeof failed = new Set()
   const parents = new Map(plan.recorded.map((claim) => [keyOf(claim), claim.parent]))
   // Files fail as a whole. The operator's deleted resources fail one by one.
   const groupOf = (change: Change): Resource | string | undefined =>
@@ -313,12 +315,13 @@ async function writeStages(
   const fail: Run['fail'] = (change, message, field) => {
     undone.add(keyOf(change))
     failed.add(groupOf(change))
+    if (change.type !== 'login' && !(change.item && isGrant(change))) unlimited.add(groupOf(change))
     faults.push(faultOf(change, message, field))
   }
   // No failure holds up a revocation.
   const isSkipped = (change: Change): boolean =>
     (change.resource !== undefined || isDeny(change)) &&
-    failed.has(groupOf(change)) &&
+    (change.type === 'user' ? unlimited : failed).has(groupOf(change)) &&
     !(change.item ? isDeny(change) : isGrant(change))
   for (const stage of plan.stages) {
     for (const change of stage.filter(isSkipped)) fail(change, 'skipped after an error')

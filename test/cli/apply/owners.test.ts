@@ -121,15 +121,19 @@ test("a handover deletes none of the other owner's data", async () => {
   expect(await apply(`a.yaml ${flags}`)).toContain('No changes')
 })
 
-test('a deny stays if the revocation of its user fails', async () => {
+test('a failed revocation keeps a deny, and holds up no password', async () => {
   const acls = [{ ...rule('barred', 'Read'), type: 'deny' }, rule('granted', 'Read')]
   save('a.yaml', resource('User', 'temp', { authentication: 'certificate', acls }))
   await apply()
-  save('a.yaml')
-  vi.spyOn(DRIVERS.login, 'write').mockImplementationOnce(({ fail }, changes) => {
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(DRIVERS.login, 'write').mockImplementation(({ fail }, changes) => {
     for (const one of changes) fail(one, 'refused')
     return Promise.resolve()
   })
+  save('a.yaml', resource('User', 'temp', { acls }))
+  await apply('', 1)
+  await stage.ok('topic list --user temp --password-file ~/secrets/temp/password')
+  save('a.yaml')
   await apply(' --prune --yes', 1)
   expect((await stage.ok('acl list')).match(/barred|granted/g)).toEqual(['barred'])
 })
