@@ -80,6 +80,18 @@ test('A renamed field keeps its column when a new field takes its old name', asy
   ])
 })
 
+test('A schema from between two renames does not repeat the first', () => {
+  const middle = avro(['b', 'int', { aliases: ['a'] }], ['a', 'int'])
+  const wider = avro(['b', 'int', { aliases: ['a'] }], ['a', 'int'], ['x', 'int'])
+  const last = avro(['c', 'int', { aliases: ['a', 'b'] }], ['a', 'int'])
+  return expectInAnyOrder([
+    [avro(['a', 'int']), { a: 1 }, { c: '1' }],
+    [middle, { b: 2, a: 3 }, { c: '2', a: '3' }],
+    [wider, { b: 4, a: 5, x: 0 }, { c: '4', a: '5', x: '0' }],
+    [last, { c: 6, a: 7 }, { c: '6', a: '7' }],
+  ])
+})
+
 test('Fields that swap their names keep their columns', async () => {
   const [before, after] = [
     { a: '2', b: '1' },

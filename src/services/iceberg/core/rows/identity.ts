@@ -82,6 +82,10 @@ export function match(
   const byName: typeof byNumber = [
     // A rename that the table has seen.
     (field, { name, aliases }) => field.name === name && aliases.some((a) => wasCalled(field, a)),
+    // The same, if the field has been renamed again since.
+    (field, { name, aliases }) =>
+      isOlder(field, name) &&
+      proofsOf(field).some(([from, to, low]) => to === name && aliases.includes(from) && low <= id),
     // A new rename. Its alias wins over a new field with the old name.
     (field, member) =>
       member.aliases.includes(field.name) &&
