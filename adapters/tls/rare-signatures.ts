@@ -5,7 +5,7 @@ import { createHash, type X509Certificate } from 'node:crypto'
 import { pow } from '@noble/curves/abstract/modular.js'
 import { p521 } from '@noble/curves/nist.js'
 
-/** What precedes each digest in PKCS #1 v1.5, from RFC 8017, section 9.2. */
+/** The prefix of each digest in PKCS #1 v1.5, from RFC 8017, section 9.2. */
 const DIGEST_INFO = {
   sha256: '3031300d060960864801650304020105000420',
   sha384: '3041300d060960864801650304020205000430',

@@ -112,6 +112,10 @@ export const jsonOf = (value: object, replacer?: (key: string, one: unknown) => 
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
 
+const createdMs = ({ metadata }: KubeObject): number => Date.parse(metadata.creationTimestamp ?? '')
+/** Sorts the oldest object first. */
+export const byAge = (a: KubeObject, b: KubeObject): number => createdMs(a) - createdMs(b)
+
 /** Parses a quantity such as 100Gi. */
 export function bytesOf(quantity = '0'): number {
   const [, unit = ' ', binary] = /([kKMGTP])(i)?$/.exec(quantity) ?? []

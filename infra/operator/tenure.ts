@@ -3,7 +3,7 @@
 // and any other only reports that.
 import { GROUP } from '../../src/cli/apply/kinds.ts'
 import { STRATALOG, type Context } from './cluster/spec.ts'
-import type { KubeObject } from './kube.ts'
+import { byAge, type KubeObject } from './kube.ts'
 import type { Pass } from './loops.ts'
 import { holdRights } from './resources/finalizers.ts'
 import { announce, failure } from './status.ts'
@@ -13,7 +13,6 @@ const OPERATOR = `${GROUP}/operator`
 const REMINDER_MS = 600_000
 
 const holderOf = ({ metadata }: KubeObject) => metadata.annotations?.[OPERATOR]
-const ageOf = ({ metadata }: KubeObject): number => Date.parse(metadata.creationTimestamp ?? '')
 
 /** Returns a pass that runs `pass` only while the namespace belongs to this installation. */
 export function withTenure(context: Context, pass: Pass): Pass {
@@ -21,7 +20,7 @@ export function withTenure(context: Context, pass: Pass): Pass {
   const self = `${settings.namespace}/${settings.name}`
   let remindMs = 0
   return async () => {
-    const clusters = (await kube.list(STRATALOG)).sort((a, b) => ageOf(a) - ageOf(b))
+    const clusters = (await kube.list(STRATALOG)).sort(byAge)
     const held = clusters.find(holderOf)
     if (held === undefined || holderOf(held) === self) {
       // Two installations begin with the same cluster, so the second gets a conflict.

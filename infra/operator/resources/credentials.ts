@@ -47,7 +47,7 @@ export interface Home extends Pick<Connection, 'user' | 'ca'> {
   readonly certificateUser: CertificateUser
 }
 
-/** What a resource needs. */
+/** The needs of a resource. */
 export interface Provision {
   readonly resource: Resource
   /** The user's Secret as it should be. */

@@ -10,7 +10,7 @@ import {
 import { clusterOf } from '../../../src/cli/apply/resource.ts'
 import { Session } from '../cluster/session.ts'
 import { STRATALOG, type Context, type Stratalog } from '../cluster/spec.ts'
-import { core, Kube, orAbsent, type Settings, type Type } from '../kube.ts'
+import { byAge, core, Kube, orAbsent, type Settings, type Type } from '../kube.ts'
 import type { Pass } from '../loops.ts'
 import { failure, log, report, type Reported } from '../status.ts'
 import { Application, deletesData, isOurs, type Listing } from './apply.ts'
@@ -48,11 +48,10 @@ async function listAll({
   const all = await kube.list<Stratalog>(STRATALOG)
   const namespace = await new Kube(kube.api, '').get(core('Namespace'), kube.namespace)
   const clusters = namespace && isDeleted(namespace) ? [] : all.filter((one) => !isDeleted(one))
-  const ageOf = ({ metadata }: Reported): number => Date.parse(metadata.creationTimestamp ?? '')
   return {
     clusters,
     holdsCluster: all.some(isHeld) || clusters.some(({ spec }) => spec.deletionPolicy === 'Delete'),
-    objects: lists.flatMap((list) => list ?? []).sort((a, b) => ageOf(a) - ageOf(b)),
+    objects: lists.flatMap((list) => list ?? []).sort(byAge),
     kinds: types.filter((_, at) => lists[at] !== null).map(({ kind }) => kind),
     homeOf(object) {
       // A resource without a label stays with its first cluster.

@@ -79,7 +79,7 @@ export function takenClaims(
   return new Set(claims.filter((claim) => !run.covers(claim) && isTaken(claim)))
 }
 
-/** What the checks need to know. */
+/** The input of the checks. */
 interface Facts {
   readonly claims: readonly Claim[]
   readonly states: ReadonlyMap<string, State>
