@@ -72,7 +72,7 @@ spec: { partitions: 1, config: { remote.storage.enable: true } }
 ---
 apiVersion: stratalog.io/v1
 kind: User
-metadata: { name: gateway }
+metadata: { name: gateway, annotations: { stratalog.io/super-user: 'true' } }
 spec: { password: { env: LANE_PASSWORD } }
 ---
 apiVersion: stratalog.io/v1
