@@ -6,7 +6,7 @@ import { userPrincipal } from '../../security/identity.ts'
 import type { Decision, Outcome } from '../decision.ts'
 import { OK, atomic, errorOutcome } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import { REFUSED, endingRecords, isBarred } from './revoked.ts'
+import { REFUSED, endingRecords, isBarred, passwordTokenRecords } from './revoked.ts'
 import type { SecurityImage } from './security-image.ts'
 import { applySecurity } from './security-image.ts'
 import type { CredentialChange, SecurityRecord } from './security-records.ts'
@@ -132,6 +132,7 @@ export function alterCredentials(
     .map(({ user }) => userPrincipal(user))
   if (rules.keepsAccess === false)
     records.push(...endingRecords(security, new Set(deleted), REFUSED))
+  if (rules.keepsAccess === true) records.push(...passwordTokenRecords(security, deleted))
   return { entries: atomic(withDecoyKey(image, records, rules.decoyKey)), result }
 }
 

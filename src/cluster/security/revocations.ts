@@ -46,7 +46,7 @@ export function alterAccess(
   const deletes = action === 'revoke' && subject.startsWith('User:')
   const mechanisms = (deletes ? image.security.credentials.get(user)?.keys() : null) ?? []
   const deletions = Array.from(mechanisms, (mechanism) => ({ user, mechanism, credential: null }))
-  const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: true })
+  const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: undefined })
   const failed = deleted.result.find(({ code }) => code !== ErrorCode.NONE)
   if (failed !== undefined) throw new KafkaError(failed.code, failed.message ?? '')
   const records = endingRecords(image.security, subjects, action === 'revoke' ? BARRED : undefined)

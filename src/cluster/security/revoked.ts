@@ -49,6 +49,18 @@ export const managersOf = (token: StoredToken): string[] => [
   ...token.renewers,
 ]
 
+const isOfCertificate = ({ renewers }: StoredToken): boolean =>
+  renewers.some((one) => one.startsWith(KEY_PREFIX))
+
+/** Ends the delegation tokens that the passwords of these users may have requested. */
+export const passwordTokenRecords = (
+  security: SecurityImage,
+  users: readonly string[],
+): SecurityRecord[] =>
+  [...security.tokens.values()]
+    .filter((token) => users.includes(token.requester) && !isOfCertificate(token))
+    .map(({ tokenId }) => ({ kind: 'removeToken', tokenId }))
+
 /** Ends the connections and delegation tokens of subjects. Without `state`, theirs stays. */
 export function endingRecords(
   security: SecurityImage,
@@ -61,9 +73,8 @@ export function endingRecords(
     return { kind: 'secret', name: REVOKED + subject, value }
   })
   for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
-    const isOfCertificate = token.renewers.some((one) => one.startsWith(KEY_PREFIX))
     const managers = managersOf(token).concat(
-      isOfCertificate ? certificatesOf(token.requester) : [],
+      isOfCertificate(token) ? certificatesOf(token.requester) : [],
     )
     if (managers.some((manager) => subjects.has(manager)))
       records.push({ kind: 'removeToken', tokenId: token.tokenId })
