@@ -13,14 +13,22 @@ import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 import { addressOf, separate } from '../cluster/network.ts'
 import { startDns, succeeds } from '../image/container.ts'
 import { buildImage, exported, ok, run } from '../image/image.ts'
-import { api, daemon, isStock, NAMESPACE, SERVER_HOST, startControlPlane } from './control-plane.ts'
+import {
+  addNode,
+  api,
+  daemon,
+  isStock,
+  NAMESPACE,
+  SERVER_HOST,
+  startControlPlane,
+} from './control-plane.ts'
 import { Kubelet, type RunningPod } from './kubelet.ts'
 import { CHART, checkRendering, render } from './rendering.ts'
 
 const DOMAIN = 'stratalog.streams.svc.cluster.local'
 const BROKERS = ['stratalog-1', 'stratalog-2', 'stratalog-3']
 const isFull = process.argv.includes('--full')
-const frame = new Brokers(isFull ? 80 : 32)
+const frame = new Brokers(isFull ? 88 : 40)
 const { directory } = frame
 const caFile = join(directory, 'secure/ca.crt')
 const stopped: string[] = []
@@ -162,6 +170,25 @@ async function checkOutside(): Promise<void> {
     /password|authenticat/i,
   )
   ok('a client with a password reaches every broker through the external listener')
+}
+
+/** Runs the guide's commands. The stand-in for the kubelet serves no `kubectl exec`. */
+async function restore(): Promise<void> {
+  const first = (): Promise<string> => admin('consume orders --partition=0 --from=start --count=1')
+  const before = await first()
+  for (const zone of 'abc') await addNode(`spare-${zone}`, `zone-${zone}`)
+  kubelet.beforeSignal = () => Promise.resolve()
+  const page = readFileSync('docs/deploy/kubernetes.md', 'utf8')
+  const commands = must(/```sh restore\n([^`]+)/.exec(page)?.[1], 'The guide has the commands')
+  for (const line of commands.trim().split('\n')) {
+    const [, inPod] = line.split(' -- stratalog ')
+    const own = line.replace('values.yaml', 'test/lanes/helm/values.yaml')
+    await (inPod === undefined ? run('sh', '-c', own) : admin(inPod))
+  }
+  assert.match(readFileSync(join(directory, 'stratalog-1.log'), 'utf8'), /restored the cluster/)
+  assert.equal(await first(), before)
+  assert.match(await admin('topic list'), /orders +3 +3/)
+  ok("the guide's commands restore the cluster onto blank volumes")
 }
 
 async function checkGateway(ca: string): Promise<void> {
@@ -365,5 +392,6 @@ await frame.run(async () => {
   ok('encrypted segments reach the bucket')
   await checkOutside()
   if (isFull) await reinstall()
+  await restore()
   return counts
 })
