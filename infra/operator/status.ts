@@ -36,7 +36,7 @@ export async function announce(kube: Kube, object: KubeObject, verdict: Verdict)
   const event = {
     metadata: { generateName: `${object.kind.toLowerCase()}-` },
     involvedObject: { ...referenceTo(object), namespace },
-    type: ['Failed', 'Unhealthy'].includes(verdict.reason) ? 'Warning' : 'Normal',
+    type: ['Failed', 'Unhealthy', 'Caution'].includes(verdict.reason) ? 'Warning' : 'Normal',
     reason: verdict.reason,
     message: verdict.message.slice(0, MESSAGE_LENGTH_MAX),
     source: { component: 'stratalog-operator' },

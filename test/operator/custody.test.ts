@@ -66,9 +66,13 @@ test.each([
   ['the backup', {}],
   ['the backup', { restore: 1 }],
   ['git', {}],
+  ['git', { restore: 1 }],
 ])('a resource from %s with %j waits for all Secrets and claims', async (source, spec) => {
   const original = await running(spec)
-  const resource = source === 'git' ? DECLARED : await original.cluster()
+  const resource =
+    source === 'git'
+      ? { ...DECLARED, spec: { ...DECLARED.spec, ...spec } }
+      : await original.cluster()
   const [authority, ...needed] = await original.stored()
   const all = [...needed, must(authority, 'It exists')]
   // A resource from git in an empty namespace is a new cluster.
@@ -93,6 +97,14 @@ test('kept keys start empty brokers only for a restore, or with the advised anno
   await demandClaims(kube, await cluster(), [])
   const keyless = await restored([{ ...DECLARED, spec: restoring }])
   expect(await keyless.verdict()).toMatch(/Secret .* is missing/)
+})
+
+test("a resource from git waits for the claims of keys that are not the operator's", async () => {
+  const { kube: first } = await running()
+  const annotations = { 'stratalog.io/created-for': null }
+  for (const one of await first.list(core('Secret'))) await first.patch(one, {}, { annotations })
+  const { kube, cluster } = await restored([DECLARED, ...(await first.list(core('Secret')))])
+  await expect(demandClaims(kube, await cluster(), [])).rejects.toThrow('lacks the claims')
 })
 
 test('a claim without its volume is lost, unless it has just been restored', async () => {

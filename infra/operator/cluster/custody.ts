@@ -4,24 +4,44 @@
 // object's own uid therefore tells the original from a copy. Claims have no owner, because
 // Kubernetes would delete a restored claim whose owner's uid is gone.
 import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { core, isOwnedBy, orAbsent, orNone, type Kube, type KubeObject } from '../kube.ts'
+import { isOwnedBy, orAbsent, orNone, type Kube, type KubeObject } from '../kube.ts'
 import { holdRights, isHeld, setFinalizer } from '../resources/finalizers.ts'
-import { creatorOf } from './keys.ts'
+import { creatorOf, SECRET } from './keys.ts'
 import { hasStarted, observeMembers, STARTED, type Placed } from './members.ts'
 import { listObjects, setOf } from './objects.ts'
 import { countOf, secretsOf, STRATALOG, type Context, type Stratalog } from './spec.ts'
 
-/** The value of `spec.restore` that the brokers have had. It stays in the spec afterwards. */
+/**
+ * The value of `spec.restore` that the brokers have had, or 0. It is on their Secret too, because
+ * git makes the resource anew.
+ */
 const RESTORED = `${GROUP}/restore-number`
 
-const isRestoring = ({ spec, metadata }: Stratalog): boolean =>
-  (spec.restore ?? 0) > Number(metadata.annotations?.[RESTORED] ?? 0)
+const numberOf = (object: KubeObject | null): number =>
+  Number(object?.metadata.annotations?.[RESTORED] ?? 0)
+const isRestoring = (cluster: Stratalog, record: KubeObject | null = cluster): boolean =>
+  (cluster.spec.restore ?? 0) > numberOf(record)
+const hasServed = (keys: KubeObject | null): boolean =>
+  keys?.metadata.annotations?.[RESTORED] !== undefined
+const keysOf = (kube: Kube, cluster: Stratalog): Promise<KubeObject | null> =>
+  kube.get(SECRET, secretsOf(cluster)['broker-1'])
+
+/** Returns the number of a cluster's last restore, also once the spec has dropped it. */
+export const restoresOf = (cluster: Stratalog): number =>
+  Math.max(cluster.spec.restore ?? 0, numberOf(cluster))
 
 /** Whether this resource, or the one that it is a copy of, has had brokers. */
 export const hasPast = ({ metadata, spec, status }: Stratalog): boolean =>
   Boolean(spec.restore) || (metadata.annotations?.[STARTED] ?? status?.['spread']) !== undefined
 
-/** Marks the resource and the claims that are in use, and follows the deletion policy. */
+async function markKeys(kube: Kube, cluster: Stratalog): Promise<void> {
+  const keys = await keysOf(kube, cluster)
+  if (keys === null || (hasServed(keys) && !isRestoring(cluster, keys))) return
+  const annotations = { ...keys.metadata.annotations, [RESTORED]: String(restoresOf(cluster)) }
+  await kube.save({ ...keys, metadata: { ...keys.metadata, annotations } })
+}
+
+/** Marks the resource, the keys and the claims that are in use, and follows the deletion policy. */
 export async function keepCustody(
   context: Context,
   cluster: Stratalog,
@@ -38,6 +58,7 @@ export async function keepCustody(
     const isMarked = hasStarted(cluster) && !isRestoring(cluster)
     const marked = isMarked ? cluster : await kube.patch(cluster, {}, { annotations })
     await setFinalizer(kube, marked, deletes)
+    if (members.some(({ state }) => state === 'ready')) await markKeys(kube, cluster)
   }
   for (const { claim, state } of members) {
     if (claim === undefined) continue
@@ -64,9 +85,11 @@ export async function demandClaims(
   members: readonly Placed[],
 ): Promise<void> {
   const { name, uid } = cluster.metadata
-  if (hasStarted(cluster) || (isRestoring(cluster) && members.length === 0)) return
-  const creator = creatorOf(await kube.get(core('Secret'), secretsOf(cluster)['broker-1'])) ?? uid
-  if (!hasPast(cluster) && members.length === 0 && creator === uid) return
+  if (hasStarted(cluster)) return
+  const keys = await keysOf(kube, cluster)
+  const isNew = !hasPast(cluster) && !hasServed(keys) && (creatorOf(keys) ?? uid) === uid
+  if (members.length === 0 && (isNew || (isRestoring(cluster) && isRestoring(cluster, keys))))
+    return
   const length = Math.max(countOf(cluster), ...members.map(({ id }) => id))
   const missing = Array.from({ length }, (_, at) => at + 1)
     .filter((id) => !members.some((one) => one.id === id && !/none|deleting/.test(one.volume)))
@@ -74,7 +97,7 @@ export async function demandClaims(
   if (missing.length === 0) return
   throw new Error(
     `This cluster has run before, and lacks the claims ${missing.join(', ')}. Restore them, or ` +
-      'raise spec.restore to restore all from the bucket. To start these brokers empty, run ' +
+      'delete all and raise spec.restore to use the bucket. To start these brokers empty, run ' +
       `'kubectl annotate -n ${kube.namespace} --overwrite stratalog/${name} ${STARTED}=${uid}'`,
   )
 }

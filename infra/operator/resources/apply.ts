@@ -3,15 +3,18 @@
 //
 // The ledger remembers what a deleted resource had, so rights are revoked without a finalizer. Data
 // is deleted only while its resource is still there to say so, and only that needs one.
+import { isGrant } from '../../../src/cli/apply/diff.ts'
+import { DRIVERS, labelOf } from '../../../src/cli/apply/drivers/all.ts'
+import { certifiedBy } from '../../../src/cli/apply/drivers/logins.ts'
 import { isDeny, listsOf } from '../../../src/cli/apply/drivers/rights.ts'
 import { certificateUsers } from '../../../src/cli/apply/drivers/users.ts'
 import { API_VERSION, GROUP } from '../../../src/cli/apply/kinds.ts'
 import { readLedger } from '../../../src/cli/apply/ledger.ts'
 import { keyOf, type Claim } from '../../../src/cli/apply/model.ts'
-import { carryOut, DRIVERS, labelOf, makePlan } from '../../../src/cli/apply/plan.ts'
-import type { Options, Plan } from '../../../src/cli/apply/plan.ts'
+import { makePlan, type Options, type Plan } from '../../../src/cli/apply/plan.ts'
 import { faultText, isAnnotated, isPaused, resourceOf } from '../../../src/cli/apply/resource.ts'
 import type { Fault } from '../../../src/cli/apply/resource.ts'
+import { carryOut } from '../../../src/cli/apply/write.ts'
 import { revokedSubjects } from '../../../src/cli/client/access.ts'
 import type { Connection } from '../cluster/session.ts'
 import type { Context, Stratalog } from '../cluster/spec.ts'
@@ -89,7 +92,7 @@ export class Application {
     const own = this.#listing.objects
       .filter((one) => this.#listing.homeOf(one) === cluster)
       .sort((a, b) => Number(owners.has(ownerOf(b))) - Number(owners.has(ownerOf(a))))
-    const missing = new Missing(cluster, (await client.metadata([])).clusterId, claims)
+    const missing = await Missing.read(connection, cluster, claims)
     await missing.see(kube, own)
     const isManaged = (one: Claim): boolean =>
       one.type === 'user' && one.isProvided === true && claimantOf(one) !== ''
@@ -97,6 +100,7 @@ export class Application {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
       managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
+      certified: certifiedBy(claims),
       revoked: new Set(await revokedSubjects(client)),
       certificateUser: certificateUsers(client),
     }
@@ -116,8 +120,10 @@ export class Application {
     for (let isDone = false; !isDone;) {
       isDone = await this.#attempt(guarded, options).catch((error: unknown) => this.#exclude(error))
     }
+    await missing.settle(connection)
     await missing.see(kube, own)
     await missing.record(kube)
+    this.#noteStrays(claims)
     const failed = joined(this.#faults, '')
     await (failed ? announce(kube, cluster, failure(failed)) : this.#tell(cluster, '', 'Deleted'))
   }
@@ -134,11 +140,24 @@ export class Application {
     if (failed) verdict = failure(failed)
     else if (isPaused(object.metadata)) verdict = { reason: 'Paused', message: 'It is paused' }
     else await this.#tell(object, owner, 'Applied')
+    // The warning of a change leaves the status with the next pass.
+    if (!failed && this.#changes.has(owner) && this.#warnings.has(owner))
+      await announce(kube, object, { ...verdict, reason: 'Caution' })
     await report(kube, object, verdict, {
       // Strimzi's definitions would drop the field, and it would then be written again and again.
       cluster: isOurs(object) ? this.#cluster.metadata.name : undefined,
       secret: isUnsaved ? undefined : secret?.metadata.name,
     })
+  }
+
+  /** A resource of Strimzi's kinds gets no status once its label names another cluster. */
+  #noteStrays(claims: readonly Claim[]): void {
+    const { objects, homeOf } = this.#listing
+    const holders = new Set(claims.filter(isGrant).map(claimantOf))
+    for (const one of objects.filter((x) => !isOurs(x) && !homeOf(x) && holders.has(nameOf(x)))) {
+      const remedy = 'correct its label, or delete it'
+      add(this.#faults, '', `${nameOf(one)} names another cluster and keeps its access; ${remedy}`)
+    }
   }
 
   async #tell(object: Reported, owner: string, reason: string): Promise<void> {
@@ -181,6 +200,7 @@ export class Application {
         !isStuck(claim),
       // No other resource may set the password of one that is missing or has a fault.
       isSibling: (claim) => claimantOf(claim) !== '' && claim.type !== 'user',
+      spared: missing.spared,
       prevails: true,
       owns: ({ type, name, owner }) =>
         DRIVERS[type].holdsData !== true || doomed.get(owner) === name,

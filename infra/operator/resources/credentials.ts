@@ -1,6 +1,7 @@
 // Decides the Secret of each user, which has the user's name and the keys that Strimzi's have. It
 // writes nothing. A Secret of another owner is never changed, and nor is that of a revoked key.
 import { X509Certificate } from 'node:crypto'
+import { revokedText } from '../../../src/cli/apply/drivers/logins.ts'
 import type { CertificateUser } from '../../../src/cli/apply/items.ts'
 import type { SecretRef } from '../../../src/cli/apply/kinds.ts'
 import type { Sources } from '../../../src/cli/apply/model.ts'
@@ -9,8 +10,7 @@ import { isIssuedBy } from '../../../src/cli/secure/ca-steps.ts'
 import { issue } from '../../../src/cli/secure/folder.ts'
 import { keyOf } from '../../../src/cli/secure/issued.ts'
 import { randomSecret } from '../../../src/cli/secure/private-files.ts'
-import { commandLine } from '../../../src/cli/shell.ts'
-import { userPrincipal } from '../../../src/security/identity.ts'
+import { certificatesOf, userPrincipal } from '../../../src/security/identity.ts'
 import { authorityOf, isDue, LIFETIME, needSecret, SECRET } from '../cluster/keys.ts'
 import type { Connection } from '../cluster/session.ts'
 import type { Stratalog } from '../cluster/spec.ts'
@@ -40,6 +40,8 @@ export interface Home extends Pick<Connection, 'user' | 'ca'> {
   readonly existing: ReadonlySet<string>
   /** The users whose password a resource has set. */
   readonly managed: ReadonlySet<string>
+  /** The users that a resource has given a certificate. */
+  readonly certified: ReadonlySet<string>
   /** The revoked principals and keys. */
   readonly revoked: ReadonlySet<string>
   /** The objects that a restore may still bring back. */
@@ -170,13 +172,14 @@ async function belongsTo(home: Home, secret: KubeObject, object: Reported, user:
 
 /** Returns why a user without a password is locked out. A new key would undo a revocation. */
 async function revocationOf(home: Home, resource: User, secret: KubeObject | null) {
-  const { user } = loginOf(resource)
+  const { user, method } = loginOf(resource)
   const { authentication = 'external' } = resource.spec
-  const subject = userPrincipal(
-    authentication === 'external' ? user : await home.certificateUser(user),
-  )
-  const remedy = commandLine('stratalog', 'user', 'admit', subject)
-  if (home.revoked.has(subject)) return `${subject} is revoked until you run: ${remedy}`
+  const name = authentication === 'external' ? user : await home.certificateUser(user)
+  const subjects = [userPrincipal(name)]
+  if (method === 'certificate' && home.certified.has(name))
+    subjects.push(certificatesOf(userPrincipal(name)))
+  const subject = subjects.find((one) => home.revoked.has(one))
+  if (subject !== undefined) return revokedText(subject)
   const leaf = leafOf(secret)
   if (leaf === null || !home.revoked.has(keyOf(leaf))) return null
   return `Its key is revoked; delete the Secret ${secret?.metadata.name} to get a new one`

@@ -6,7 +6,7 @@
 //   2. It was a part of a resource that still exists, such as a user's quota or password.
 //   3. The run prunes, and owns it. Unless it is access, the owner must have created it too.
 import { commandLine } from '../shell.ts'
-import { NO_CERTIFICATES } from './drivers/logins.ts'
+import { certifiedBy, NO_CERTIFICATES } from './drivers/logins.ts'
 import { isDeny, listsOf } from './drivers/rights.ts'
 import type { Wanted } from './items.ts'
 import {
@@ -107,7 +107,9 @@ function diffDeclared(
     const state = observed.states.get(key)
     const own = ledger.get(key) ?? []
     const fingerprint = observed.fingerprints.get(key)
-    const edits = editsOf(item, state)
+    // A person has refused these certificates, so only a person admits them.
+    const staysRefused = certifiedBy(own).has(name)
+    const edits = editsOf(item, state).filter(({ to }) => !staysRefused || to !== undefined)
     const isRecorded = own.some((x) => x.fingerprint === fingerprint && x.id === state?.id)
     const hasSecret = state && (state.hasSecret ?? isRecorded)
     // The operator cannot make up a password at this point.

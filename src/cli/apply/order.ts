@@ -3,18 +3,28 @@
 //
 // A grant comes before the revocations, so a replaced rule leaves no gap. It waits if it reaches
 // someone who is about to lose its path: the holder of an old password, or a member who leaves a
-// role whose rights change.
+// role whose rights change. Where a resource without ACLs is open to all, its old rules wait too.
+import { PatternType, type Acl } from '../../security/acl/acl.ts'
 import { aclOf, isDeny, memberOf } from './drivers/rights.ts'
 import type { Change, State } from './model.ts'
 
 const STAGES = [
   ...['-login', '-user', '+topic', '+schema', '+group', '+quota'],
   ...['+deny', '+acl', '+member', '-member', '-acl'],
-  ...['~user', '~member', 'late acl', 'late member', '-deny'],
+  ...['~user', '~member', 'late acl', 'late -acl', 'late member', '-deny'],
   ...['+login', '+user', '+link', '-link', '-quota', '-group', '-schema', '-topic'],
 ]
 
 const signOf = ({ item }: Change): string => (item === undefined ? '-' : '+')
+
+const covers = (a: Acl, b: Acl): boolean =>
+  a.patternType === PatternType.PREFIXED
+    ? b.resourceName.startsWith(a.resourceName)
+    : ['*', b.resourceName].includes(a.resourceName)
+const overlaps =
+  (a: Acl) =>
+  (b: Acl): boolean =>
+    a.resourceType === b.resourceType && (covers(a, b) || covers(b, a))
 
 /** Returns the changes of members that depend on the order of their role's other changes. */
 function tangledMembers(changes: readonly Change[], states: readonly State[]): Set<Change> {
@@ -35,6 +45,7 @@ export function stagesOf(
   changes: readonly Change[],
   states: readonly State[],
   caller = '',
+  isOpen = false,
 ): Change[][] {
   const tangled = tangledMembers(changes, states)
   const isReplaced = ({ type, item, state }: Change): boolean =>
@@ -52,12 +63,19 @@ export function stagesOf(
     const [role, principal] = memberOf(name)
     if (waits(principal)) waiting.add(`Role:${role}`)
   }
+  const late = new Set(
+    changes.filter(
+      ({ type, item, name }) => item && type === 'acl' && waits(aclOf(name).principal),
+    ),
+  )
+  const guards = isOpen ? [...late].map(({ name }) => aclOf(name)) : []
   const stageOf = (change: Change): string => {
     const { type, name, item, edits } = change
     if (isDeny(change)) return `${signOf(change)}deny`
     if (type === 'login') return edits.some(({ to }) => to !== undefined) ? '-login' : '+login'
     if (tangled.has(change) || isReplaced(change)) return `~${type}`
-    if (item && type === 'acl' && waits(aclOf(name).principal)) return 'late acl'
+    if (late.has(change)) return 'late acl'
+    if (!item && type === 'acl' && guards.some(overlaps(aclOf(name)))) return 'late -acl'
     if (item && type === 'member' && waits(memberOf(name)[1])) return 'late member'
     return signOf(change) + type
   }

@@ -18,6 +18,9 @@ export interface Origin {
   locate(path: Path): string
 }
 
+/** The origin of what no resource has caused. */
+export const NOWHERE: Origin = { owner: '', locate: () => '' }
+
 /** A problem with one field. */
 export interface Fault {
   readonly origin: Origin

@@ -10,15 +10,19 @@ import { CheckFailedError, confirm, type Io } from '../io.ts'
 import { resolveTarget } from '../profile.ts'
 import { commandLine } from '../shell.ts'
 import { oneOf } from '../values.ts'
+import { isGrant } from './diff.ts'
+import { DRIVERS, labelOf } from './drivers/all.ts'
 import { readCopies } from './drivers/links.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
 import { readFiles, type FileSet } from './input/files.ts'
-import { StalePlanError } from './lock.ts'
-import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
-import { carryOut, DRIVERS, labelOf, makePlan, type Options, type Plan } from './plan.ts'
-import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
 import { fileSources, selects } from './input/secrets.ts'
 import { OWNER_FILE, Owners, type SetFlags } from './input/sets.ts'
+import { readLedger } from './ledger.ts'
+import { StalePlanError } from './lock.ts'
+import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
+import { makePlan, type Options, type Plan } from './plan.ts'
+import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
+import { carryOut } from './write.ts'
 
 /** The flags of `apply`. */
 export interface ApplyFlags extends ListingFlags, SetFlags {
@@ -29,6 +33,9 @@ export interface ApplyFlags extends ListingFlags, SetFlags {
   readonly acceptLoss?: true
   readonly secrets: string
 }
+
+const UNNAMED_FILES = `note: these files have no name; give it in ${OWNER_FILE} or as --owner`
+const UNNAMED_PIPE = 'note: any pipe without --owner can change these objects; name this one'
 
 const ACTIONS = {
   create: { sign: '+', color: pc.green },
@@ -106,16 +113,16 @@ function handoverAdvice({ rivals }: Plan): string[] {
   if (rivals.length === 0) return []
   return [
     `note: to hand these objects over, repeat the command with ${flags}`,
-    'note: if these files have moved, name them and use --former-owner instead; ' +
-      'else what has left them stays with that owner',
+    'note: if these files have moved, name them and use --former-owner instead',
   ]
 }
 
 /** Files for several clusters must not end up in one by accident. */
-function select({ resources }: FileSet, flags: ApplyFlags): Resource[] {
+function select({ resources }: FileSet, flags: ApplyFlags, emptied: readonly string[]): Resource[] {
   const demandChoice = (flag: 'cluster' | 'namespace', values: (string | undefined)[]): void => {
     const names = [...new Set(values)].filter((name) => name !== undefined)
-    const isKnown = flags[flag]?.split(',').every((name) => names.includes(name))
+    const known = flag === 'namespace' ? names.concat(emptied) : names
+    const isKnown = flags[flag]?.split(',').every((name) => known.includes(name))
     if (names.length > 0 && !(isKnown ?? names.length === 1))
       throw new UsageError(`The files name the ${flag}s ${names.join(', ')}; choose with --${flag}`)
   }
@@ -130,7 +137,7 @@ function select({ resources }: FileSet, flags: ApplyFlags): Resource[] {
     ofCluster.map(({ namespace }) => namespace),
   )
   const chosen = resources.filter(({ metadata }) => selects(flags, metadata))
-  if (chosen.length > 0 || resources.length === 0) return chosen
+  if (chosen.length + emptied.length > 0 || resources.length === 0) return chosen
   throw new UsageError('No resource has this --cluster and --namespace')
 }
 
@@ -142,6 +149,32 @@ async function withCluster(
   const target = await resolveTarget(flags)
   const http: Cluster['http'] = (requests) => withRegistry(flags, io, requests)
   await withClient(target, io, (client) => work({ client, target, http }))
+}
+
+/** Returns the chosen namespaces that have left the files, and still have objects. */
+async function emptiedNamespaces(
+  io: Io,
+  { resources }: FileSet,
+  flags: ApplyFlags,
+  owners: Owners,
+): Promise<string[]> {
+  const present = new Set(resources.map(({ metadata }) => metadata.namespace))
+  const absent = flags.namespace?.split(',').filter((name) => !present.has(name)) ?? []
+  if (absent.length === 0 || ![...present].some(Boolean)) return []
+  const { claims } = await withClient(await resolveTarget(flags), io, readLedger)
+  return absent.filter((name) => claims.some((one) => one.namespace === name && owners.covers(one)))
+}
+
+/** Names the access that a handover leaves behind, because its owner may never run again. */
+function leftBehind({ ledger, recorded }: Plan, owners: Owners): string[] {
+  const taken = new Set(recorded)
+  const lines = (ledger?.claims ?? [])
+    .filter((one) => owners.takes(one) && !taken.has(one) && isGrant(one))
+    .map(
+      ({ parent, owner }) =>
+        `warning: ${parent} stays with ${owner}; if that is gone, use --former-owner`,
+    )
+  return [...new Set(lines)]
 }
 
 /** Returns the reason why a plan needs consent, or null. */
@@ -170,7 +203,7 @@ export async function applyFiles(
   if (flags.formerOwner && files.resources.some(({ metadata }) => isPaused(metadata)))
     throw new UsageError('A paused resource would keep its former owner; end the pause first')
   await refuse(io, files.faults)
-  const resources = select(files, flags)
+  const resources = select(files, flags, await emptiedNamespaces(io, files, flags, owners))
   if (resources.length === 0) await io.err.write('warning: the files declare no resource\n')
   const skipped = files.others.length + resources.filter((one) => isPaused(one.metadata)).length
   const show = async (plan: Plan): Promise<void> => {
@@ -179,9 +212,8 @@ export async function applyFiles(
     await refuse(io, plan.faults, handoverAdvice(plan))
     await printLines(io.err, [
       ...(skipped > 0 ? [`note: skipped ${counted(skipped, 'foreign or paused object')}`] : []),
-      ...(needsName
-        ? [`note: these files have no name; give it in ${OWNER_FILE} or as --owner`]
-        : []),
+      ...(needsName ? [owners.hasPipe ? UNNAMED_PIPE : UNNAMED_FILES] : []),
+      ...leftBehind(plan, owners),
       ...plan.kept.map(
         ([one, why]) => `note: ${labelOf(one)} has left the files and stays; ${why}`,
       ),

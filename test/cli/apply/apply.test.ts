@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { DRIVERS } from '../../../src/cli/apply/plan.ts'
+import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
 import { Client } from '../../../src/cli/client/client.ts'
 import { Stage } from '../security/stage.ts'
 import { GUIDE, LINK, resource, rule } from './samples.ts'

@@ -95,3 +95,10 @@ test('a right that moves into a role, or out of it, has no gap', () => {
     expect(signs.join('')).toMatch(/^\++-+$/)
   }
 })
+
+test('a topic that would be open without ACLs always has one', () => {
+  const before = [acl('User:bob', 'a'), acl('User:bob', 'b')]
+  const changes = [...changesOf(before, [acl('User:ann', 'a')]), PASSWORD]
+  const order = stagesOf(changes, before, '', true).flat()
+  expect(order.map((one) => changes.indexOf(one))).toEqual([1, 3, 2, 0])
+})

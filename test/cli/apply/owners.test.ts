@@ -2,8 +2,8 @@
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
 import { LEASE } from '../../../src/cli/apply/lock.ts'
-import { DRIVERS } from '../../../src/cli/apply/plan.ts'
 import { Stage } from '../security/stage.ts'
 import { resource, rule } from './samples.ts'
 
@@ -70,11 +70,11 @@ test('files that get a name keep their objects, wherever they then move', async 
 })
 
 test('files without a name are refused in another place', async () => {
-  save('one/a.yaml', resource('User', 'placed'))
+  save('one/a.yaml', resource('User', 'placed'), resource('User', 'orphan'))
   await apply('one')
   save('two/a.yaml', resource('User', 'placed'))
   const [flags] = /--take-from \S+$/m.exec(await apply('two --prune', 2)) ?? []
-  await apply(`two ${flags}`)
+  expect((await apply(`two ${flags}`)).match(/\S+ stays/g)).toEqual(['User/orphan stays'])
   await apply('one --check', 2)
 })
 
@@ -192,6 +192,50 @@ test('a certificate works only while the files give its user one', async () => {
   }
 })
 
+test('files do not admit the certificates that a person has refused', async () => {
+  save('a.yaml', resource('User', 'stolen', { authentication: 'certificate' }))
+  await apply()
+  await stage.ok('user revoke Certificate:stolen')
+  const [, remedy = ''] = /run: stratalog (.*)/.exec(await apply()) ?? []
+  await apply(' --check', 3)
+  await stage.ok(remedy)
+  await apply(' --check')
+})
+
+test.each([
+  ['', true],
+  ['password', true],
+  ['external', false],
+  ['certificate', false],
+])(
+  "an older version's user without a password, now %j, loses certificates: %s",
+  async (authentication, loses) => {
+    const name = JSON.stringify({ user: folder })
+    const claim = { type: 'quota', name, owner: folder, parent: `User/${folder}`, isOwn: true }
+    await record(JSON.stringify([folder, 'quota', name]), claim)
+    save('a.yaml', authentication && resource('User', folder, { authentication }))
+    for (const flags of ['', ' --prune --yes']) await apply(` --owner ${folder}${flags}`)
+    expect((await stage.ok('user revoked')).includes(`Certificate:${folder}`)).toBe(loses)
+  },
+)
+
+test('the delegation token of a password ends with it', async () => {
+  save('a.yaml', resource('User', 'lender'))
+  await apply()
+  await stage.ok('token create --user lender --password-file ~/secrets/lender/password')
+  save('a.yaml', resource('User', 'lender', { authentication: 'certificate' }))
+  await apply()
+  expect(await stage.ok('token list')).not.toContain('lender')
+})
+
+test('a quota that would stall the caller is refused', async () => {
+  const slow = resource('Quota', 'all', { user: '<default>', producerByteRate: 10 })
+  save('a.yaml', slow)
+  expect(await apply('', 2)).toContain('give admin a quota')
+  save('a.yaml', slow, resource('Quota', 'own', { user: 'admin', producerByteRate: 1e9 }))
+  await apply(' --dry-run')
+})
+
 test("an absent section of Strimzi's means none, and one of a User fails the check", async () => {
   await stage.ok('user create bare')
   for (const name of ['bare', 'CN=bare'])
@@ -226,6 +270,10 @@ test('namespaces need a choice, and a prune keeps to it', async () => {
   expect(await apply('', 2)).toContain('--namespace')
   await apply(' --namespace dev,prd', 2)
   expect(await apply(' --namespace prod --prune --yes')).toContain('No changes')
+  save('a.yaml', resource('Topic', 'dev', {}, { namespace: 'dev' }))
+  expect((await apply(' --namespace prod --prune --yes')).match(/^- .*/gm)).toEqual([
+    '- topic prod',
+  ])
 })
 
 test.each([

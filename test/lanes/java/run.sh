@@ -14,6 +14,8 @@ javac -J-XX:TieredStopAtLevel=1 -encoding UTF-8 -nowarn -d "$WORK/classes" -cp "
 node="$root/node_modules/node/bin/node"
 "$node" --disable-warning=ExperimentalWarning "$lane_dir/codec-table.ts" >"$WORK/codecs"
 check_program 'codecs' "${java[@]}" Codecs "$WORK/codecs"
+CHECK_SECONDS=300 check "the operator's keystore" "$node" "$root/node_modules/vitest/vitest.mjs" run \
+  --root "$root" test/operator/namespace/secrets -t 'Java signs'
 
 lane_start
 CHECK_SECONDS=240 check_program 'java' "${java[@]}" Lane "$BOOTSTRAP"

@@ -168,3 +168,20 @@ test("the finalizers of others stay, and so does Strimzi's for its own cluster",
   expect((await get('KafkaTopic', 'ours'))?.metadata.finalizers).toEqual(finalizers.slice(1))
   expect((await get('KafkaTopic', 'theirs'))?.metadata.finalizers).toEqual(finalizers)
 })
+
+test('access that a bucket brings back without its owners stays, and is reported', async () => {
+  await create('User', 'lost', { authentication: 'certificate', acls: [rule('lost', 'Read')] })
+  await settled()
+  const [before, backup] = [await state(), lose()]
+  const isLate = ({ kind, metadata }: Reported): boolean =>
+    kind === 'Acl' || (kind === 'Secret' && metadata.name === 'bob')
+  await stage.ok('topic delete __stratalog_apply')
+  await restore(backup.filter((one) => !isLate(one) && one.metadata.name !== 'lost'))
+  await kube.patch(named('Stratalog', 'log'), { spec: { restore: 1 } })
+  for (const late of [[], backup.filter(isLate)]) {
+    await restore(late)
+    await settled()
+    expect(await state()).toEqual(before)
+  }
+  expect(await missing()).toEqual(['Access/User:lost', 'Secret/lost'])
+})

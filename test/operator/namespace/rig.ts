@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, vi } from 'vitest'
 import { needSecret, SECRET } from '../../../infra/operator/cluster/keys.ts'
 import { Session } from '../../../infra/operator/cluster/session.ts'
-import { Kube, secretData, secretText, type Settings } from '../../../infra/operator/kube.ts'
+import { core, Kube, secretData, secretText, type Settings } from '../../../infra/operator/kube.ts'
 import { resourcesPass } from '../../../infra/operator/resources/reconcile.ts'
 import type { Reported } from '../../../infra/operator/status.ts'
 import { API_VERSION, STRIMZI_GROUP } from '../../../src/cli/apply/kinds.ts'
@@ -37,6 +37,12 @@ export const create = (kind: string, name: string, spec = {}, metadata = {}) =>
     spec,
     metadata: { name, generation: 1, ...inCluster('log'), ...metadata },
   })
+
+/** Returns the messages of all warning events. */
+export async function warnings(): Promise<string> {
+  const events = await kube.list<Reported & { type: string; message: string }>(core('Event'))
+  return events.flatMap(({ type, message }) => (type === 'Warning' ? message : [])).join('\n')
+}
 
 export async function verdict(kind: string, name: string): Promise<string> {
   const condition = (await get(kind, name))?.status?.conditions?.[0]

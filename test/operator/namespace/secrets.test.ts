@@ -4,7 +4,20 @@ import { expect, test } from 'vitest'
 import { needSecret } from '../../../infra/operator/cluster/keys.ts'
 import { secretData, secretText } from '../../../infra/operator/kube.ts'
 import { resource, rule } from '../../cli/apply/samples.ts'
-import { create, get, kube, logsIn, named, pass, settled, stage, useRig, verdict } from './rig.ts'
+import {
+  create,
+  get,
+  inCluster,
+  kube,
+  logsIn,
+  named,
+  pass,
+  settled,
+  stage,
+  useRig,
+  verdict,
+  warnings,
+} from './rig.ts'
 
 useRig()
 
@@ -52,7 +65,8 @@ test('user.p12 follows the certificate, and its password and foreign keys stay',
   expect(renewed).toMatchObject({ 'user.password': upgraded['user.password'], theirs: 'eA==' })
 })
 
-test.skipIf(spawnSync('keytool').error)('Java signs with the key of user.p12', async () => {
+test('Java signs with the key of user.p12', async ({ skip }) => {
+  skip(spawnSync('keytool').error !== undefined, 'needs Java; the lane java runs it')
   await create('KafkaUser', 'java', TLS)
   await settled()
   const line = 'keytool -certreq -alias java -keystore user.p12 -storepass:file user.password'
@@ -131,6 +145,22 @@ test('a certificate ends with its resource, and a user of files gets none', asyn
   await kube.delete(user)
   await settled()
   expect(await stage.ok('user revoked')).toContain('Certificate:gone')
+  await create('KafkaUser', 'gone', TLS)
+  await pass()
+  expect(await warnings()).toContain('earlier certificates of gone work again')
+  await stage.ok('user revoke Certificate:gone')
+  await settled()
+  expect(await verdict('KafkaUser', 'gone')).toMatch(/^Failed: .*user admit Certificate:gone/)
+})
+
+test('a user whose label leaves the cluster is reported', async () => {
+  const user = await create('KafkaUser', 'stray', TLS)
+  await settled()
+  await kube.patch(named('KafkaUser', 'stray'), {}, inCluster('kafka'))
+  await pass()
+  expect(await warnings()).toContain('KafkaUser/stray names another cluster')
+  await kube.delete(user)
+  await settled()
 })
 
 test("a provider's user reports its undeclared rights and its revocation", async () => {

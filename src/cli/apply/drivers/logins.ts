@@ -23,18 +23,29 @@ export const REVOKED: Fields = { revoked: 'true' }
 /** The edit that ends a login's certificates. */
 export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
+/** Returns the names that have a certificate. Files lift only a refusal from before they gave it. */
+export const certifiedBy = (claims: readonly Claim[]): Set<string> =>
+  new Set(claims.filter(({ method }) => method === 'certificate').map(({ name }) => name))
+
+/** Tells how to end a revocation. */
+export const revokedText = (subject: string): string =>
+  `${subject} is revoked until you run: ${commandLine('stratalog', 'user', 'admit', subject)}`
+
 /** Warns of the declared users that cannot log in. */
-export function lockedOut(items: readonly Item[], states: ReadonlyMap<string, State>): Fault[] {
-  return items
-    .filter(
-      ({ type, method, fields }) => type === 'login' && method !== 'password' && fields !== REVOKED,
-    )
-    .filter((item) => states.get(keyOf(item))?.fields['revoked'] !== undefined)
-    .map(({ name, resource: { origin } }) => {
-      const subject = userPrincipal(name)
-      const remedy = commandLine('stratalog', 'user', 'admit', subject)
-      return { origin, path: [], message: `${subject} is revoked until you run: ${remedy}` }
-    })
+export function lockedOut(
+  items: readonly Item[],
+  states: ReadonlyMap<string, State>,
+  claims: readonly Claim[],
+): Fault[] {
+  const certified = certifiedBy(claims)
+  return items.flatMap((item) => {
+    const { type, name, method, resource } = item
+    if (type !== 'login' || method === 'password' || item.fields === REVOKED) return []
+    const { revoked, certificates } = states.get(keyOf(item))?.fields ?? {}
+    if (!revoked && !(certificates && method === 'certificate' && certified.has(name))) return []
+    const subject = revoked ? userPrincipal(name) : certificatesOf(userPrincipal(name))
+    return { origin: resource.origin, path: [], message: revokedText(subject) }
+  })
 }
 
 /** Warns of certificates that a change revives, or that may stand beside a new password. */

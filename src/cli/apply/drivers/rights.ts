@@ -10,6 +10,7 @@ import { keyOf, type Change, type Driver, type Fields, type Named, type Run } fr
 import { inOrder, send } from './batches.ts'
 import { readCopies } from './links.ts'
 import { settingEdits } from './settings.ts'
+import { callerOf } from './users.ts'
 
 const EVERY_ACL = wireFilter({
   resourceType: ResourceType.ANY,
@@ -124,6 +125,7 @@ export const lists: Driver = {
 }
 
 const DEFAULT_ENTITY = '<default>'
+const CALLER_RATE_MIN = 1024
 
 const partsOf = (name: string): [string, string][] => Object.entries(JSON.parse(name) as Fields)
 
@@ -148,6 +150,26 @@ const alterQuotas = (run: Run, changes: readonly Change[], validateOnly: boolean
     return inOrder(batch, response.entries, entityName)
   })
 
+/** Refuses a rate at which the caller could not use the ledger, and so not undo the change. */
+async function spareCaller(run: Run, changes: readonly Change[]): Promise<void> {
+  const caller = await callerOf(run)
+  const ownName = JSON.stringify({ user: caller })
+  for (const change of caller === '' ? [] : changes) {
+    if (change.name !== ownName && partsOf(change.name).some(([, name]) => name !== DEFAULT_ENTITY))
+      continue
+    for (const { field, to } of change.edits) {
+      if (!field.endsWith('_byte_rate') || Number(to ?? Infinity) >= CALLER_RATE_MIN) continue
+      const planned = changes.map(({ name, item }) => ({ name, fields: item?.fields ?? {} }))
+      const own = [...planned, ...(await quotas.read(run, null))].find(
+        ({ name }) => name === ownName,
+      )
+      if (Number(own?.fields[field] ?? 0) >= CALLER_RATE_MIN) continue
+      const remedy = `give ${caller} a quota of ${CALLER_RATE_MIN} or more`
+      run.fail(change, `${to} bytes a second would stall each later run; ${remedy}`, field)
+    }
+  }
+}
+
 /** All quotas of one entity. */
 export const quotas: Driver = {
   label: (name) => partsOf(name).flat().join(' '),
@@ -160,6 +182,9 @@ export const quotas: Driver = {
       fields: Object.fromEntries(entry.values.map(({ key, value }) => [key, String(value)])),
     }))
   },
-  check: (run, changes) => alterQuotas(run, changes, true),
+  async check(run, changes) {
+    await spareCaller(run, changes)
+    await alterQuotas(run, changes, true)
+  },
   write: (run, changes) => alterQuotas(run, changes, false),
 }

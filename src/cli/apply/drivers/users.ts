@@ -22,6 +22,7 @@ import type { Change, Cluster, Driver, Run, State } from '../model.ts'
 import { inOrder, send, type Outcome } from './batches.ts'
 
 const MAPPING = 'ssl.principal.mapping.rules'
+const ALLOW_EVERYONE = 'allow.everyone.if.no.acl.found'
 const POWERS = ['super.users', 'http.trusted.gateways']
 
 /** Applies the brokers' mapping rules: Kafka's default keeps `CN=`, and `secure init` drops it. */
@@ -39,6 +40,21 @@ export function certificateUsers(client: Client): CertificateUser {
 export async function superUsers(client: Client): Promise<Set<string>> {
   const lists = (await brokerSettings(client)).filter(({ name }) => POWERS.includes(name))
   return new Set(lists.flatMap(({ value }) => principalsOf(value ?? '').map(principalName)))
+}
+
+/** Whether a resource without ACLs is open to all. So it may be, if the settings are hidden. */
+export async function allowsEveryone(client: Client): Promise<boolean> {
+  const settings = await brokerSettings(client).catch((error: unknown) => {
+    if (!(error instanceof KafkaError)) throw error
+    return []
+  })
+  return settings.find(({ name }) => name === ALLOW_EVERYONE)?.value !== 'false'
+}
+
+/** Returns the name with which the run logs in, or '' if a certificate or a token gives it. */
+export async function callerOf({ target }: Cluster): Promise<string> {
+  const login = await target.security.login?.()
+  return login && 'user' in login ? login.user : ''
 }
 
 /** Tests a password with each mechanism of the listener, if this client uses SCRAM itself. */
@@ -131,8 +147,7 @@ export const users: Driver = {
   },
 
   async check(run, changes) {
-    const login = await run.target.security.login?.()
-    const self = login !== undefined && 'user' in login ? login.user : null
+    const self = await callerOf(run)
     const own = changes.find(({ name, item }) => name === self && item === undefined)
     if (own) run.fail(own, 'its deletion would lock you out; log in as another administrator')
   },
