@@ -52,6 +52,10 @@ export const managersOf = (token: StoredToken): string[] => [
 const isOfCertificate = ({ renewers }: StoredToken): boolean =>
   renewers.some((one) => one.startsWith(KEY_PREFIX))
 
+/** Returns the subjects whose revocation ends a token. */
+export const subjectsOf = (token: StoredToken): string[] =>
+  managersOf(token).concat(isOfCertificate(token) ? certificatesOf(token.requester) : [])
+
 /** Ends the delegation tokens that the passwords of these users may have requested. */
 export const passwordTokenRecords = (
   security: SecurityImage,
@@ -73,10 +77,7 @@ export function endingRecords(
     return { kind: 'secret', name: REVOKED + subject, value }
   })
   for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
-    const managers = managersOf(token).concat(
-      isOfCertificate(token) ? certificatesOf(token.requester) : [],
-    )
-    if (managers.some((manager) => subjects.has(manager)))
+    if (subjectsOf(token).some((subject) => subjects.has(subject)))
       records.push({ kind: 'removeToken', tokenId: token.tokenId })
   }
   return records

@@ -5,7 +5,7 @@ import { principalName } from '../../security/identity.ts'
 import type { Decision } from '../decision.ts'
 import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import { isRevoked, managersOf } from './revoked.ts'
+import { isRevoked, managersOf, subjectsOf } from './revoked.ts'
 import type { StoredToken } from './security-records.ts'
 
 const TOKENS_MAX = 20_000
@@ -43,8 +43,9 @@ export const hasExpired = (token: StoredToken, nowMs: number): boolean => token.
 export function createToken(image: ClusterImage, token: StoredToken): Decision<TokenOutcome> {
   const { tokens, credentials } = image.security
   const isGone = (principal: string): boolean =>
-    isRevoked(image.security, principal) && !credentials.has(principalName(principal))
-  if (managersOf(token).some(isGone)) return refusal(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
+    isRevoked(image.security, principal) &&
+    !(principal.startsWith('User:') && credentials.has(principalName(principal)))
+  if (subjectsOf(token).some(isGone)) return refusal(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
   let own = 0
   tokens.forEach(({ requester }) => (own += Number(requester === token.requester)))
   const isFull = tokens.size >= TOKENS_MAX || own >= TOKENS_PER_REQUESTER_MAX

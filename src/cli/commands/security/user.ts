@@ -149,7 +149,7 @@ function deleteCommand(io: Io): Command {
   return withBootstrap(new Command('delete'))
     .description('delete and revoke a user that has a password; ACLs and roles remain')
     .argument('<name>')
-    .option('--password-only', "leave the user's certificates, tokens and API keys in force")
+    .option('--password-only', "leave the user's certificates, provider and API keys in force")
     .action(async (name: string, flags: ClientFlags & { readonly passwordOnly?: true }) => {
       const keepsAccess = flags.passwordOnly === true
       const target = await resolveTarget(flags)
