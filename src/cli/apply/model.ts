@@ -138,6 +138,12 @@ export interface Cluster {
   http<Result>(work: (call: Call) => Promise<Result>): Promise<Result>
 }
 
+/** Returns the name with which the run logs in, or '' if a certificate or a token gives it. */
+export async function callerOf({ target }: Cluster): Promise<string> {
+  const login = await target.security.login?.()
+  return login && 'user' in login ? login.user : ''
+}
+
 /** Dependencies of a driver's checks and writes. */
 export interface Run extends Cluster {
   readonly sources: Sources

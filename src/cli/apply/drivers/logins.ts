@@ -23,7 +23,7 @@ export const REVOKED: Fields = { revoked: 'true' }
 /** The edit that ends a login's certificates. */
 export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
-/** Returns the names that have a certificate. Files lift only a refusal from before they gave it. */
+/** Returns the names that have a certificate. Files never lift a later refusal. */
 export const certifiedBy = (claims: readonly Claim[]): Set<string> =>
   new Set(claims.filter(({ method }) => method === 'certificate').map(({ name }) => name))
 

@@ -6,11 +6,18 @@ import { aclText } from '../../../security/acl/names.ts'
 import type { EntityData } from '../../../wire/messages/48-describe-client-quotas.ts'
 import { check } from '../../client/retry.ts'
 import * as apis from '../../client/security-apis.ts'
-import { keyOf, type Change, type Driver, type Fields, type Named, type Run } from '../model.ts'
+import {
+  callerOf,
+  keyOf,
+  type Change,
+  type Driver,
+  type Fields,
+  type Named,
+  type Run,
+} from '../model.ts'
 import { inOrder, send } from './batches.ts'
 import { readCopies } from './links.ts'
 import { settingEdits } from './settings.ts'
-import { callerOf } from './users.ts'
 
 const EVERY_ACL = wireFilter({
   resourceType: ResourceType.ANY,

@@ -18,7 +18,7 @@ import {
 } from '../../client/security-apis.ts'
 import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
 import type { CertificateUser } from '../items.ts'
-import type { Change, Cluster, Driver, Run, State } from '../model.ts'
+import { callerOf, type Change, type Cluster, type Driver, type Run, type State } from '../model.ts'
 import { inOrder, send, type Outcome } from './batches.ts'
 
 const MAPPING = 'ssl.principal.mapping.rules'
@@ -49,12 +49,6 @@ export async function allowsEveryone(client: Client): Promise<boolean> {
     return []
   })
   return settings.find(({ name }) => name === ALLOW_EVERYONE)?.value !== 'false'
-}
-
-/** Returns the name with which the run logs in, or '' if a certificate or a token gives it. */
-export async function callerOf({ target }: Cluster): Promise<string> {
-  const login = await target.security.login?.()
-  return login && 'user' in login ? login.user : ''
 }
 
 /** Tests a password with each mechanism of the listener, if this client uses SCRAM itself. */
