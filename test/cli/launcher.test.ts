@@ -84,6 +84,13 @@ describe('bin/stratalog', () => {
     expect(JSON.parse(out)).toEqual([main, 'topic', 'a b', '', '--x=*'])
   })
 
+  test('gives a home to a user id that has no name', async () => {
+    const bin = await install('clone', 'src/cli/main.ts', 'console.log(process.env.HOME)')
+    await linkNode('clone/node_modules/.bin')
+    await symlink('/bin/false', join(folder, 'id'))
+    expect(call(bin, [], { PATH: `${folder}:/usr/bin:/bin` }).out).toBe('/\n')
+  })
+
   test('runs the built files of an installed package through npm’s links', async () => {
     await install('app/node_modules/stratalog', 'dist/src/cli/main.js')
     await linkNode('app/node_modules/.bin')

@@ -34,6 +34,8 @@ test.each(['ready', 'serving', 'starting', 'down'] as const)(
       const next = (allowsEvictions: boolean) =>
         decide({ count: 3 }, { ...observed, shape: { pods: 3, allowsEvictions } })
       expect(next(true)).toEqual({ do: 'apply', shape: { pods: 3, allowsEvictions: false } })
+      // A new size replaces the StatefulSet.
+      expect(decide({ count: 3 }, { ...observed, shape: null })).toEqual(next(true))
       expect(next(false)).toMatch(/single-3|no controller/)
     }
   },

@@ -89,6 +89,17 @@ test.each(['new', 'moved'])('a %s user who is made anew gets a Secret again', as
   expect(await logsIn(name)).toBe(true)
 })
 
+test('a password stays if the last release has kept it without a Secret', async () => {
+  await stage.ok('user create partner --save-password ~/partner')
+  const owner = 'the resource User/partner'
+  const claim = { type: 'user', name: 'partner', owner, parent: 'User/partner', isOwn: true }
+  const input = [`${JSON.stringify([owner, 'user', 'partner'])}|${JSON.stringify(claim)}\n`]
+  await stage.ok('produce __stratalog_apply --key-separator |', { input })
+  await create('User', 'partner')
+  await settled()
+  await stage.ok('topic list --user partner --password-file ~/partner')
+})
+
 test('a revoked user gets no renewal and no certificate until it is admitted', async () => {
   await create('KafkaUser', 'barred', TLS)
   await settled()
