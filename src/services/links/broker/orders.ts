@@ -7,6 +7,7 @@ import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { isCopy, linksOf, roleOf, type Link } from '../../../cluster/links/state.ts'
+import { presentId } from '../../../cluster/links/successors.ts'
 import { SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
 import { UNINFORMED, asInherited, partingFor, type Handover } from '../core/handover.ts'
 import { nextWitnesses, proofProperty, stranding } from '../core/lineage.ts'
@@ -117,8 +118,8 @@ function deletedRejoins(
   isFollowed: boolean | undefined,
 ): Rejoin[] {
   return (handover?.deleted ?? []).flatMap(({ id, sourceId, parting }) => {
-    const topic = image.topicById(sourceId)
-    if (topic === undefined || isCopy(roleOf(image, sourceId))) return []
+    const topic = image.topicById(presentId(image, sourceId))
+    if (topic === undefined || isCopy(roleOf(image, topic.id))) return []
     const isWanted = isSelected(options, topic.name, Object.fromEntries(topic.configs))
     if (!isWanted) return []
     return { topic, source: null, sourceId: id, parting: partingFor(parting, isFollowed) }

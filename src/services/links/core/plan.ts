@@ -7,6 +7,7 @@ import type { TopicChange } from '../../../cluster/links/decide.ts'
 import { inheritedRetryId } from '../../../cluster/links/retries.ts'
 import { isCopy, linksOf, roleOf } from '../../../cluster/links/state.ts'
 import type { Link, Parting, Role } from '../../../cluster/links/state.ts'
+import { presentId } from '../../../cluster/links/successors.ts'
 import { mirroredWriters } from '../../../cluster/links/writers.ts'
 import { SCHEMAS_TOPIC, isDeadJobsTopic, isInternalTopic } from '../../../cluster/topic-name.ts'
 import type { LinkOptions, Problem } from '../ports/links.ts'
@@ -275,7 +276,10 @@ function planTopic(
       plan.changes.push({ ...asIn(image, name), partitions, configs, role: next })
     return null
   }
-  const isHeir = theirs?.sourceId === topic.id && theirs.generation > role.generation
+  const isHeir =
+    theirs !== undefined &&
+    presentId(image, theirs.sourceId) === topic.id &&
+    theirs.generation > role.generation
   if (!isHeir || theirs.parting === undefined) {
     if (isStrayJobs(image, link, source, role)) {
       const parting = { ...NOTHING_SHARED, atMs: link.createdMs }
@@ -287,6 +291,9 @@ function planTopic(
     return ['exists', 'This cluster has its own topic of that name']
   }
   if (!link.isReversed) return ['parted', 'The source has taken the topic over from this cluster']
-  plan.rejoins.push({ topic, source, sourceId: source.id, parting: theirs.parting })
+  // A topic that a restore has made anew shares no records.
+  const isRestored = theirs.sourceId !== topic.id
+  const parting: Parting = { ...theirs.parting, ...(isRestored && { isUnproven: true }) }
+  plan.rejoins.push({ topic, source, sourceId: source.id, parting })
   return null
 }
