@@ -40,6 +40,13 @@ const START_BYTES = 32 * MiB
 export const RESTORING_FOLDER = 'restoring'
 /** The report of a restore whose broker has not started yet. */
 export const RESTORED_FILE = 'restored.snap'
+/** See tier/bucket-claims.ts. */
+export const LIFE_FILE = 'store-life'
+const LOG_FOLDERS = ['journal/', 'topics/']
+
+/** Whether a directory has never had a cluster. A start that found none leaves other files. */
+export const isBlank = (names: readonly string[]): boolean =>
+  [NAME, twinOf(NAME), KAFKA_NAME, ...LOG_FOLDERS].every((name) => !names.includes(name))
 
 /** The contents of meta.json. */
 export interface DirectoryMeta {
@@ -56,6 +63,8 @@ export interface DirectoryMeta {
   readonly isEncrypted?: boolean
   /** The journal's tip and the ledger's copy are current. Older versions drop this field. */
   readonly hasProofs?: boolean
+  /** See `MemberStore.restores`. */
+  readonly restores?: number
 }
 
 /** The identity of the broker that opens the directory. */
@@ -88,6 +97,9 @@ export class DataDirectory implements MemberStore {
   readonly repaired: string[] = []
   /** Encrypts the indexes of tables. Null in a plaintext directory. */
   tableKey: Uint8Array | null = null
+  restores: number
+  /** Whether an earlier process has claimed a store. */
+  hadLife = false
   readonly nodeId: number
   /** True if the last shutdown was clean or the directory is new. */
   readonly wasClean: boolean
@@ -107,6 +119,7 @@ export class DataDirectory implements MemberStore {
     this.#hasStopFile = meta.format === FORMAT_STOP_FILE || meta.stopFile === true
     this.#clusterId = meta.clusterId
     this.#member = meta.member ?? null
+    this.restores = meta.restores ?? 0
     this.nodeId = meta.nodeId
     this.wasClean = meta.clean
   }
@@ -132,6 +145,7 @@ export class DataDirectory implements MemberStore {
       }
       if (found !== null) check(found, owner)
       const directory = new DataDirectory(disk, release, file, meta)
+      directory.hadLife = names.includes(LIFE_FILE)
       await directory.#prepareFiles(found, owner.encryption)
       // An unlisted stop file is left over from an interrupted shutdown, and the journal has the
       // same frames. It may be stale if an older version has run since.
@@ -201,6 +215,11 @@ export class DataDirectory implements MemberStore {
     await this.#writeMeta(false)
   }
 
+  recordRestores(restores: number): Promise<void> {
+    this.restores = restores
+    return this.#writeMeta(false)
+  }
+
   saveMember(clusterId: string, member: MemberState): Promise<void> {
     this.#clusterId = clusterId
     this.#member = member
@@ -228,7 +247,7 @@ export class DataDirectory implements MemberStore {
   }
 
   async #writeMeta(clean: boolean): Promise<void> {
-    const { clusterId, nodeId, member } = this
+    const { clusterId, nodeId, member, restores } = this
     if (clusterId === '') return
     const stopFile = this.#hasStopFile
     const plain: DirectoryMeta =
@@ -238,6 +257,7 @@ export class DataDirectory implements MemberStore {
     const isEncrypted = this.#decrypted !== null
     const meta = {
       ...plain,
+      ...(restores > 0 && { restores }),
       ...(isEncrypted && { format: FORMAT_ENCRYPTED, stopFile }),
       ...(this.#hasLevel && { format: FORMAT_LEVEL, stopFile, isEncrypted }),
     }
@@ -265,6 +285,7 @@ async function readMeta(
   file: TwinFile,
   names: readonly string[],
 ): Promise<DirectoryMeta | null> {
+  if (isBlank(names)) return null
   if (!names.includes(NAME) && !names.includes(twinOf(NAME))) {
     if (names.includes(KAFKA_NAME)) {
       throw new OperatingError(
@@ -273,8 +294,7 @@ async function readMeta(
           'name another with --data-dir, and copy the topics with MirrorMaker',
       )
     }
-    const folders = names.filter((name) => name === 'journal/' || name === 'topics/')
-    if (folders.length === 0) return null
+    const folders = names.filter((name) => LOG_FOLDERS.includes(name))
     throw new OperatingError(
       'refused',
       `The data directory holds ${folders.join(', ')} but no ${NAME}: restore ${NAME}, or start ` +
@@ -305,7 +325,7 @@ async function readNewerFormat(disk: Disk): Promise<object | null> {
 
 /** Checks the parsed content of meta.json. Throws `corrupt` if it is invalid. */
 export function parseMeta(value: object): DirectoryMeta {
-  const { format, clusterId, nodeId, clean, stopFile, member, hasProofs, isEncrypted } =
+  const { format, clusterId, nodeId, clean, stopFile, member, hasProofs, isEncrypted, restores } =
     value as Partial<DirectoryMeta>
   if (typeof format !== 'number' || typeof clusterId !== 'string' || typeof nodeId !== 'number') {
     throw new OperatingError('corrupt', `Cannot read ${NAME}: a field is missing`)
@@ -317,6 +337,7 @@ export function parseMeta(value: object): DirectoryMeta {
     clean: clean === true,
     ...(hasProofs === true && { hasProofs }),
     ...(isEncrypted === true && { isEncrypted }),
+    ...(typeof restores === 'number' && { restores }),
   }
   if (format < FORMAT_CLUSTER || format > FORMAT_LEVEL) return meta
   const neverJoined = format > FORMAT_CLUSTER && member === undefined

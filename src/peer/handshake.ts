@@ -125,7 +125,7 @@ function agree(ours: Hello, theirs: Hello): Agreement | OperatingError {
     return new OperatingError(
       'refused',
       `the disk of broker ${(own < other ? ours : theirs).nodeId} is from before the cluster's ` +
-        'restore; start that broker with an empty data directory',
+        'restore; start that broker with an empty data directory, and upgrade it if it is older',
     )
   }
   if (ours.nodeId === theirs.nodeId) {

@@ -83,6 +83,12 @@ export class ClaimedStore implements TierStore, Retryable {
     return this.#refusal?.message ?? this.outage
   }
 
+  /** Why the claim has not succeeded so far. */
+  get whyUnclaimed(): string {
+    const waiting = `Cannot use ${this.store.traits.url} yet: check the access to it if this lasts`
+    return this.hold ?? this.#deps.backoff.messageOf(this) ?? waiting
+  }
+
   /** Whether the bucket is known to have another owner. */
   get isForeign(): boolean {
     return this.#refusal instanceof ForeignBucketError

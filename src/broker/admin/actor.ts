@@ -54,6 +54,8 @@ export interface AdminDeps {
   readonly overdue: () => OverdueReport | null
   readonly stuck: () => OverdueReport | null
   readonly notices: () => Notices | null
+  /** See `Tiering.firstClaims`. */
+  readonly firstClaims: () => Promise<void> | undefined
   readonly diagnose: () => Promise<Diagnostics>
   /** Returns the volume's total and free bytes. Unknown values are -1. */
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>

@@ -76,9 +76,10 @@ export class ClusterAdmin {
     this.#actor = actor
   }
 
-  /** Returns the verdict on the cluster. It needs no controller and ends within a second. */
+  /** Returns the verdict on the cluster. It needs no controller and surveys for at most a second. */
   async health(): Promise<Verdict> {
     demand(this.#actor, Operation.DESCRIBE)
+    await this.#actor.firstClaims()
     return this.#actor.probes.verdict()
   }
 
@@ -104,6 +105,7 @@ export class ClusterAdmin {
   ): Promise<Input<own.DescribeReplicasResponse>> {
     demand(this.#actor, Operation.DESCRIBE)
     const { image, partitions, settings, selfId, diagnose, overdue, stuck, notices } = this.#actor
+    await this.#actor.firstClaims()
     const diagnostics = wanted.includeDiagnostics ? await diagnose() : null
     const broken = []
     for (const { id: topicId, partitions: all } of image().allTopics()) {

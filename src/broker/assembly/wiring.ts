@@ -172,7 +172,7 @@ export async function wire(
   const policy = brokerPolicy(settings.read)
   const notices = (): Notices | null =>
     noticesOf(
-      tiering?.tier.stores ?? [],
+      tiering?.faults() ?? [],
       partitions.diskless?.loaded()?.slowProducers() ?? [],
       weaknessesOf(image(), peers.selfId, policy),
     )
@@ -213,6 +213,7 @@ export async function wire(
     overdue,
     stuck,
     notices,
+    firstClaims: () => tiering?.firstClaims(),
     describeQuorum: () => member.describeQuorum(),
     diagnose: serveDiagnostics({
       clock,

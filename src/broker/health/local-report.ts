@@ -11,7 +11,6 @@ import { heldBy } from '../../replication/core/quorum.ts'
 import { promiseOf } from '../../replication/core/receiver.ts'
 import type { EpochMonitor } from '../../replication/epoch-monitor.ts'
 import type { Replica } from '../../replication/replica.ts'
-import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { DiskReport, Notices, TopicReport } from '../../wire/cluster-admin.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 
@@ -42,14 +41,10 @@ export function diskReport({ full, damage }: LogStore): DiskReport {
 
 /** Returns null if there is nothing to report. */
 export function noticesOf(
-  buckets: readonly ClaimedStore[],
+  stores: Notices['stores'],
   producers: Notices['producers'],
   weaknesses: readonly string[],
 ): Notices | null {
-  const stores = buckets.flatMap(({ name, fault, intakeFault }) => {
-    const reason = fault ?? intakeFault
-    return reason === null ? [] : { name, reason }
-  })
   const notices = { stores, producers, weaknesses }
   return Object.values(notices).some((list) => list.length > 0) ? notices : null
 }

@@ -10,13 +10,20 @@ import { OperatingError } from '../../base/errors.ts'
 import { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { lazy } from '../../flow/lazy.ts'
-import { twinOf } from '../../flow/twin-file.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import { hasObjects, listUnordered } from '../../tier/bucket/bulk-operations.ts'
 import { checkOwner, decodeOwner, type BucketOwner } from '../../tier/bucket/claim.ts'
 import { encodeMark, readMark } from '../../tier/bucket/history-mark.ts'
-import { CLUSTER_KEY, HISTORY_KEY } from '../../tier/keys.ts'
+import {
+  CLUSTER_KEY,
+  HISTORY_KEY,
+  META_PREFIX,
+  MOMENTS_PREFIX,
+  ORDER_PREFIX,
+} from '../../tier/keys.ts'
+import { kindOf } from '../../tier/kinds.ts'
 import { commandStore } from '../../tier/store/layers.ts'
-import { RESTORED_FILE, RESTORING_FOLDER } from '../data-directory.ts'
+import { RESTORED_FILE, RESTORING_FOLDER, isBlank } from '../data-directory.ts'
 import { memberOptions } from '../member-options.ts'
 import type { BrokerOptions, BrokerPorts } from '../options.ts'
 import type { RestorePorts } from '../tier/restore.ts'
@@ -27,6 +34,10 @@ const restoreCode = lazy(() => import('../tier/restore.ts'))
 const BUCKET_WAIT_MS = 10_000
 /** A running controller answers a challenge within 3 seconds. The rest covers an election. */
 const SILENCE_MS = 15_000
+/** The last requests of a stopped cluster arrive within this part of the silence. */
+const SETTLE_MS = 3_000
+/** An earlier release answers no challenge. Its next snapshot is awaited for at most this long. */
+const SNAPSHOT_WAIT_MS_MAX = 60_000
 
 /** The ports of `prepareFounding`. `store` is the main store, without retries. */
 export type FoundingPorts = RestorePorts & Pick<BrokerPorts, 'network' | 'internalNetwork'>
@@ -40,14 +51,13 @@ export async function prepareFounding(given: FoundingPorts, options: BrokerOptio
   options.signal?.addEventListener('abort', stop)
   try {
     const names = await ports.disk.list('')
-    const isBlank = !names.includes('meta.json') && !names.includes(twinOf('meta.json'))
     const isUnfinished = names.includes(`${RESTORING_FOLDER}/`) && !names.includes(RESTORED_FILE)
     if (options.settings.broker.restoreNumber > 0) {
-      if (isUnfinished || (isBlank && (await wouldFound(ports, options))))
+      if (isUnfinished || (isBlank(names) && (await wouldFound(ports, options))))
         await restore(ports, options)
-    } else if (isBlank) {
-      const owner = await ownerIfKnown(ports).finally(ports.clock.after(BUCKET_WAIT_MS, stop))
-      if (owner !== null && (await wouldFound(ports, options))) throw occupied(store, owner)
+    } else if (isBlank(names)) {
+      const refusal = await whyNotFound(store).finally(ports.clock.after(BUCKET_WAIT_MS, stop))
+      if (refusal !== null && (await wouldFound(ports, options))) throw refusal
     }
   } finally {
     options.signal?.removeEventListener('abort', stop)
@@ -56,13 +66,23 @@ export async function prepareFounding(given: FoundingPorts, options: BrokerOptio
 }
 
 /** It needs no master key. The running broker reports the failures of the store. */
-async function ownerIfKnown({ store }: FoundingPorts): Promise<BucketOwner | null> {
+async function whyNotFound(store: ObjectStore): Promise<Error | null> {
+  const { url } = store.traits
+  const unknown = (fault: string): Error =>
+    new OperatingError(
+      'refused',
+      `${fault}. The disks are blank, and the bucket may hold a cluster. Attach its disks, bring ` +
+        `back an intact ${CLUSTER_KEY}, or use another bucket or prefix`,
+    )
+  let found = null
   try {
-    const found = await store.get(CLUSTER_KEY)
-    return found && decodeOwner(store.traits.url, found.bytes)
+    found = await store.get(CLUSTER_KEY)
+    if (found !== null) return occupied(store, decodeOwner(url, found.bytes))
+    if (!(await hasObjects(store, META_PREFIX))) return null
+    return unknown(`Cannot use ${url}: it has snapshots, but no ${CLUSTER_KEY}`)
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error
-    return null
+    return found === null && error.kind !== 'corrupt' ? null : unknown(error.message)
   }
 }
 
@@ -91,7 +111,8 @@ async function wouldFound(ports: FoundingPorts, options: BrokerOptions): Promise
   }
 }
 
-async function restore(ports: FoundingPorts, { settings, signal }: BrokerOptions): Promise<void> {
+async function restore(ports: FoundingPorts, options: BrokerOptions): Promise<void> {
+  const { settings } = options
   const { store, telemetry } = ports
   const { restoreNumber, clusterId, peers, nodeId, mirrors } = settings.broker
   const founders = new Set([nodeId, ...peers.map(({ id }) => id)]).size
@@ -104,7 +125,7 @@ async function restore(ports: FoundingPorts, { settings, signal }: BrokerOptions
       const remedy = 'remove store.mirrors until it is done, and read its warnings'
       throw new OperatingError('refused', `cluster.restore reads only the main store; ${remedy}`)
     }
-    if (await isSilent(ports, signal)) return
+    if (await isSilent(ports, options)) return
     throw new OperatingError(
       'refused',
       `Cannot restore from ${store.traits.url}: cluster ${owner.clusterId} still runs and uses ` +
@@ -118,8 +139,27 @@ async function restore(ports: FoundingPorts, { settings, signal }: BrokerOptions
   telemetry.log('warn', 'restored the cluster', { ...restored })
 }
 
-/** Challenges the bucket's mark, as history.ts does. A running cluster then replaces it. */
-async function isSilent(ports: FoundingPorts, signal?: AbortSignal): Promise<boolean> {
+/** The versions of the objects with which brokers commit their writes. No gateway writes them. */
+async function commitsIn(store: ObjectStore): Promise<Set<string>> {
+  const roots: string[] = [META_PREFIX, MOMENTS_PREFIX, ORDER_PREFIX]
+  const topics = Array.from({ length: 16 }, (_, digit) => digit.toString(16))
+  const commits = new Set<string>()
+  const list = async (prefix: string): Promise<void> => {
+    for await (const { key, token } of listUnordered(store, prefix))
+      if (roots.includes(prefix) || kindOf(key) === 'head') commits.add(`${key} ${token}`)
+  }
+  await Promise.all([...roots, ...topics].map(list))
+  return commits
+}
+
+/**
+ * Challenges the bucket's mark, as history.ts does. A running controller then replaces it. Other
+ * brokers, and those of earlier releases, show only by their writes.
+ */
+async function isSilent(
+  ports: FoundingPorts,
+  { settings, signal }: BrokerOptions,
+): Promise<boolean> {
   const { store, crypto, clock } = ports
   const token = (await store.get(HISTORY_KEY))?.token
   const mark = await readMark(store, crypto)
@@ -127,7 +167,11 @@ async function isSilent(ports: FoundingPorts, signal?: AbortSignal): Promise<boo
     const challenge = encodeMark(crypto, { ...mark, isChallenged: true })
     await store.put(HISTORY_KEY, challenge, { condition: { kind: 'match', token } })
   }
-  await sleep(clock, SILENCE_MS, signal)
+  await sleep(clock, SETTLE_MS, signal)
+  const before = await commitsIn(store)
+  const snapshotMs = Math.min(settings.broker.tierSnapshotMs, SNAPSHOT_WAIT_MS_MAX)
+  await sleep(clock, SILENCE_MS - SETTLE_MS + (mark === null ? snapshotMs : 0), signal)
+  for (const commit of await commitsIn(store)) if (!before.has(commit)) return false
   const later = await readMark(store, crypto)
   return later === null || (later.isChallenged && later.sequence === mark?.sequence)
 }

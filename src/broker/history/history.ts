@@ -8,7 +8,9 @@
 //   new ──challenge──▶ waiting ──a known mark, or no answer──▶ admitted
 //   any ──an unknown mark──▶ the bucket is ahead ──tier adopt, or another bucket──▶ admitted
 import { hex } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
+import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import * as metadata from '../../cluster/decide/history.ts'
 import { restoresOf } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
@@ -51,6 +53,8 @@ export interface HistoryDeps {
   readonly clusterId: string
   /** Whether the disk is from a process that has stopped cleanly. */
   readonly wasClean: boolean
+  /** Whether an earlier process on this disk has claimed a store. */
+  readonly hadLife: boolean
   /** The cluster's life, or null before its first claim. */
   life(): Promise<string | null>
   /** Runs before this cluster takes a bucket that may hold another history's records. */
@@ -94,6 +98,21 @@ export class History {
     this.#fresh = new FreshImage(deps.member, deps.clock)
     this.#inherited = metadata.allLinksIn(deps.member.image())
     this.#stored = hasPeers(deps.member) ? null : deps.member.image()
+  }
+
+  /** Whether the cluster has ever claimed the bucket. If not, it may belong to another. */
+  get wasClaimed(): boolean {
+    if (this.#isAdmitted) return true
+    const { member, hadLife } = this.#deps
+    const ids = metadata.allLinksIn(member.image()).flatMap(({ store }) => store ?? [])
+    // Earlier releases have not recorded which stores they claimed.
+    const isUpgrading = hasPeers(member) && !hasLevel(member.image(), HISTORY_LEVEL)
+    return ids.includes(this.#storeId) || (hadLife && (isUpgrading || ids.length === 0))
+  }
+
+  get #storeId(): number {
+    const { name, store } = this.#bucket
+    return crc32c(new TextEncoder().encode(`${name} ${store.traits.url}`))
   }
 
   /** Reads the mark. Throws `refused` if the bucket is ahead, and tells all brokers. */
@@ -232,7 +251,7 @@ export class History {
       await updateProperty(member, metadata.chainProperty(chain), (value) => {
         const links = withSuccessor(metadata.linksIn(value), found.mark, token)
         sequence = links.at(-1)?.sequence ?? 0
-        return JSON.stringify(links)
+        return JSON.stringify(links.with(-1, { sequence, token, store: this.#storeId }))
       })
       const mark = { life, chain, token, sequence, isChallenged: false, isFinal: false }
       this.#reserved = { mark, version: found.version }

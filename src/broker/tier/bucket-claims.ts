@@ -15,9 +15,9 @@ import {
   type LocalLife,
 } from '../../tier/bucket/claim.ts'
 import { CLUSTER_KEY } from '../../tier/keys.ts'
+import { LIFE_FILE } from '../data-directory.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 
-const LIFE_FILE = 'store-life'
 const LIFE_PROPERTY = 'tier.incarnation'
 
 /** The cluster life that a data directory belongs to. */

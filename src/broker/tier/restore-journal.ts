@@ -13,7 +13,7 @@ import type { MemberState } from '../../cluster/member/member-state.ts'
 import { readFile, replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { PartitionNote } from '../../tier/bucket/restore-partition.ts'
-import { DataDirectory, RESTORED_FILE, RESTORING_FOLDER } from '../data-directory.ts'
+import { DataDirectory, RESTORED_FILE, RESTORING_FOLDER, isBlank } from '../data-directory.ts'
 import type { DirectoryOwner } from '../data-directory.ts'
 
 const FORMAT = 1
@@ -31,11 +31,14 @@ export class RestoreJournal<Entry> {
     this.#earlier = new Set(earlier)
   }
 
-  /** Whether a restore has used the directory. Throws `refused` if anything else has. */
-  static async isIn(disk: Disk): Promise<boolean> {
+  /**
+   * Whether a restore has used the directory. Throws `refused` if anything else has. A founder's
+   * own directory need only be blank.
+   */
+  static async isIn(disk: Disk, isFounder: boolean): Promise<boolean> {
     const names = await disk.list('')
     if (names.includes(`${RESTORING_FOLDER}/`) || names.includes(RESTORED_FILE)) return true
-    if (names.length === 0) return false
+    if (isFounder ? isBlank(names) : names.length === 0) return false
     throw new OperatingError(
       'refused',
       'Cannot restore: the data directory is not empty; give a new one',
@@ -43,8 +46,13 @@ export class RestoreJournal<Entry> {
   }
 
   /** Locks the directory, and begins a journal unless it has one. */
-  static async open<Entry>(disk: Disk, owner: DirectoryOwner): Promise<RestoreJournal<Entry>> {
-    if (!(await RestoreJournal.isIn(disk))) await disk.makeDirectory(RESTORING_FOLDER, 'private')
+  static async open<Entry>(
+    disk: Disk,
+    owner: DirectoryOwner,
+    isFounder: boolean,
+  ): Promise<RestoreJournal<Entry>> {
+    if (!(await RestoreJournal.isIn(disk, isFounder)))
+      await disk.makeDirectory(RESTORING_FOLDER, 'private')
     await disk.syncDirectory('')
     const directory = await DataDirectory.open(disk, { ...owner, isRestoring: true })
     return new RestoreJournal(directory, await disk.list(RESTORING_FOLDER))
@@ -81,6 +89,11 @@ export class RestoreJournal<Entry> {
   /** Makes the directory that of a cluster's first member. */
   saveMember(member: MemberState): Promise<void> {
     return this.#directory.saveMember(this.#directory.clusterId, member)
+  }
+
+  /** See `MemberStore.restores`. */
+  saveRestores(restores: number): Promise<void> {
+    return this.#directory.recordRestores(restores)
   }
 
   /** Marks the directory as complete, and unlocks it. */

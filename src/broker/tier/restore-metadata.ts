@@ -122,14 +122,19 @@ export async function writeMetadata(
     const next = image.state.nextProducerId + MIRRORED_IDS_SKIPPED
     records.push({ kind: 'producerIds', brokerId: -1, brokerEpoch: -1, next })
   }
-  if (hasLevel(image, HISTORY_LEVEL) && revokedSubjects(image.security).length > 0)
-    records.unshift({ kind: 'feature', name: SECURITY_FEATURE.name, level: HISTORY_LEVEL })
-  else if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
+  if (records.some(isSecurityRecord)) records.unshift(SECURITY_FEATURE)
   if (image.topicByName(TRANSACTIONS_TOPIC) !== undefined) records.unshift(TRANSACTION_FEATURE)
   if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) records.unshift(QUEUE_FEATURE)
   // A cluster may be set to raise no level by itself. These come last, so they prevail.
   for (const record of founders > 1 ? imageRecords(image) : [])
     if (record.kind === 'feature') records.push(record)
+  // An older broker would ignore revocations, and take writes before the replicas are back.
+  const hadLevel = hasLevel(image, HISTORY_LEVEL)
+  if (founders > 1 || (hadLevel && revokedSubjects(image.security).length > 0)) {
+    records.push({ kind: 'feature', name: SECURITY_FEATURE.name, level: HISTORY_LEVEL })
+    if (!hadLevel)
+      warn(`Raised ${SECURITY_FEATURE.name} to ${HISTORY_LEVEL}: older brokers cannot join`)
+  }
   for (let at = 0; at < records.length; at += RECORDS_PER_PROPOSAL) {
     const chunk = records.filter((_, i) => i >= at && i < at + RECORDS_PER_PROPOSAL)
     await node.propose(encodeEntry(chunk))

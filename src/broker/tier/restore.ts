@@ -18,6 +18,7 @@ import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { restoredState } from '../../cluster/member/member-state.ts'
 import { MetadataNode } from '../../cluster/metadata-node.ts'
+import { RAFT_DIRECTORY } from '../../cluster/raft/stored-log.ts'
 import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
 import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
@@ -191,7 +192,8 @@ export async function restoreCluster(
     if (!warnings.has(message)) tell(message)
     warnings.add(message)
   }
-  const isRepeated = await RestoreJournal.isIn(disk)
+  const isFounder = founding !== undefined
+  const isRepeated = await RestoreJournal.isIn(disk, isFounder)
   const owner = await ownerOf(store)
   if (options.isDryRun === true) {
     const { work, found } = await prepare(given, owner, options, warn)
@@ -200,7 +202,7 @@ export async function restoreCluster(
   const { clusterId } = owner
   const identity = { nodeId: settings.broker.nodeId, clusterId, newClusterId: () => clusterId }
   const open = (): Promise<RestoreJournal<Entry>> =>
-    RestoreJournal.open(disk, { ...identity, encryption: given.diskEncryption })
+    RestoreJournal.open(disk, { ...identity, encryption: given.diskEncryption }, isFounder)
   const { atText, atMs, isLatest = false } = options
   const request = JSON.stringify([store.traits.url, atText ?? atMs, isLatest])
   let journal = isRepeated ? await open() : null
@@ -218,7 +220,9 @@ export async function restoreCluster(
       journal ??= await open()
       // The interrupted attempt's request for the takeover may still arrive.
       const next = { life: entry?.life ?? newLifeId(crypto), generation: owner.generation + 1 }
-      entry = { ...next, request, warnings: [...warnings], names: await disk.list(''), work }
+      // A blank directory may have the empty log of a broker that has waited for its peers.
+      const names = (await disk.list('')).filter((name) => name !== `${RAFT_DIRECTORY}/`)
+      entry = { ...next, request, warnings: [...warnings], names, work }
       await journal.savePlan(entry)
     }
     const { work, ...rest } = entry
@@ -422,6 +426,9 @@ async function writeDirectory(
   try {
     await writeMetadata(node, image, found, { nodeId, founders, crypto, warn })
     if (founders > 1) await journal.saveMember(restoredState(settings.broker.internal, generation))
+    // Survivors of an earlier restore have a count. Brokers below this level cannot state one.
+    else if (generation > 1 && hasLevel(image, HISTORY_LEVEL))
+      await journal.saveRestores(generation)
     // The snapshot may predate the registry's topic, which then has no gap to show the loss.
     const restores = { name: RESTORES_PROPERTY, value: String(generation) }
     await node.propose(

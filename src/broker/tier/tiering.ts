@@ -5,7 +5,7 @@ import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { rewindsOf } from '../../cluster/links/state.ts'
 import type { Settings } from '../../config/settings.ts'
-import { within } from '../../flow/backoff.ts'
+import { sleep, within } from '../../flow/backoff.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { SchemaBarrier, type SchemaBarrierDeps } from '../../services/schemas/broker/barrier.ts'
@@ -40,8 +40,11 @@ import { StoreSharing } from './store-sharing.ts'
 const PRODUCING_MS = 200
 /** A start and a stop wait this long for the marks of the buckets. */
 const HISTORY_WAIT_MS = 1_500
+/** A report on health waits for the first claims until this long after the start. */
+const FIRST_CLAIM_MS = 2_000
+const FIRST_CLAIM_POLL_MS = 20
 
-type Directory = Pick<DataDirectory, 'clusterId' | 'wasClean'>
+type Directory = Pick<DataDirectory, 'clusterId' | 'wasClean' | 'hadLife'>
 
 /** The ports of a broker that its tier uses. */
 export type TieringPorts = Omit<
@@ -90,11 +93,12 @@ export class Tiering {
   readonly #barriers = new Map<string, SchemaBarrier>()
   /** Stores whose cleanup of deleted topics has started. */
   readonly #removing = new Set<string>()
+  #startedMs = -Infinity
 
   private constructor(
     ports: TieringPorts,
     settings: Settings,
-    { clusterId, wasClean }: Directory,
+    { clusterId, wasClean, hadLife }: Directory,
     background: TierDeps['background'],
     cache: BlockCache,
   ) {
@@ -141,6 +145,7 @@ export class Tiering {
       member,
       clusterId,
       wasClean,
+      hadLife,
       life,
       beforeTakeover,
       background,
@@ -201,6 +206,7 @@ export class Tiering {
 
   #start(partitions: Partitions, sources: TieringSources): void {
     const { clock, member } = this.#ports
+    this.#startedMs = clock.monotonicMs()
     this.#startSharing(partitions)
     this.#startBarriers(sources)
     for (const each of this.#snapshots) each.start(sources)
@@ -301,6 +307,23 @@ export class Tiering {
   /** See `StoreSharing.whyUnreached`. */
   whyUnreached(bucket: ClaimedStore): string | null {
     return this.#sharing[this.tier.stores.indexOf(bucket)]?.whyUnreached ?? null
+  }
+
+  /** The stores that make the cluster unhealthy. An outage after a claim is none by itself. */
+  faults(): { name: string; reason: string }[] {
+    return this.tier.stores.flatMap(({ name, fault, intakeFault, whyUnclaimed }) => {
+      const isNew = this.histories.get(name)?.wasClaimed === false
+      const reason = fault ?? intakeFault ?? (isNew ? whyUnclaimed : null)
+      return reason === null ? [] : { name, reason }
+    })
+  }
+
+  /** Lets a script that asks right after the first start find the cluster healthy. */
+  async firstClaims(): Promise<void> {
+    const { clock } = this.#ports
+    const isDone = (): boolean => [...this.histories.values()].every((one) => one.wasClaimed)
+    while (clock.monotonicMs() < this.#startedMs + FIRST_CLAIM_MS && !isDone())
+      await sleep(clock, FIRST_CLAIM_POLL_MS)
   }
 
   /** See `SchemaBarrier.wait`. */

@@ -68,7 +68,7 @@ export class AddressBook {
   }
 
   get restores(): number {
-    return this.#state.restores ?? 0
+    return this.#state.restores ?? this.#context.options.store.restores ?? 0
   }
 
   peers(): BrokerProcess[] {

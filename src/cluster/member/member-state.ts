@@ -50,6 +50,8 @@ export interface MemberStore {
   readonly clusterId: string
   /** Null if the broker has always been alone. */
   readonly member: MemberState | null
+  /** Stands for `member.restores` in a broker that was restored alone. */
+  readonly restores?: number
   /** Replaces both values at once, and resolves when they are durable. */
   saveMember(clusterId: string, member: MemberState): Promise<void>
 }

@@ -20,6 +20,8 @@ import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-e
 export interface Link {
   readonly sequence: number
   readonly token: string
+  /** Only in the metadata: the CRC-32C of the name and URL of the claimed store. */
+  readonly store?: number
 }
 
 /** The content of the object. */

@@ -89,3 +89,29 @@ test('blank founders refuse an encrypted bucket, and cluster.restore brings it b
   expect(await stage.ok('topic list')).toContain('orders')
   expect(JSON.parse(stage.read('bucket/cluster.json'))).toMatchObject({ generation: 1 })
 }, 180_000)
+
+test('cluster.restore leaves an open bucket unencrypted, and keeps the level', async () => {
+  const stage = new Stage()
+  onTestFinished(() => stage.close())
+  await stage.init(`--store ${pathToFileURL(stage.path('bucket')).href} --encrypt`)
+  const settings = { 'encryption.bucket.enable': 'false', 'tier.snapshot.interval.ms': '1000' }
+  const objects = (pattern: RegExp): string[] =>
+    readdirSync(stage.path('bucket'), { recursive: true, encoding: 'utf8' }).filter((key) =>
+      pattern.test(key),
+    )
+  await stage.start(settings)
+  await stage.ok('user create gone --save-password ~/gone')
+  await stage.ok('user delete gone')
+  await stage.ok('topic create orders --partitions 1 --config storage.mode=bucket')
+  await stage.ok('produce orders', { input: ['first\n'] })
+  await expect.poll(() => objects(/^order\/\d+\/\d/), { timeout: 60_000 }).not.toEqual([])
+  await stage.stop()
+  rmSync(stage.path('data'), { recursive: true })
+  // The restore writes the first segment.
+  expect(objects(/\.seg$/)).toEqual([])
+  await stage.start({ ...settings, 'cluster.restore': '1' })
+  expect(await stage.ok('consume orders --until-end')).toBe('first\n')
+  expect(objects(/\.enc$/)).toEqual([])
+  // The revocation needs a higher level than the diskless topic.
+  expect(JSON.parse(stage.read('data/meta.json'))).toMatchObject({ format: 5 })
+}, 180_000)

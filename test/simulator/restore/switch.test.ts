@@ -1,7 +1,9 @@
 // Runs the stories of switch.ts, and shows that they find bugs. SWITCH_SEEDS=50 runs more seeds.
 import { expect, test } from 'vitest'
+import { HISTORY_LEVEL, hasLevel } from '../../../src/cluster/decide/features.ts'
 import { loadMutant } from '../../mutants/load.ts'
-import { STORIES, simulateSwitch } from './switch.ts'
+import { SimCluster } from '../cluster.ts'
+import { STORIES, loseDisks, simulateSwitch } from './switch.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['SWITCH_SEEDS'] ?? 1) }, (_, at) => at + 1)
 const NAMES = Object.keys(STORIES)
@@ -11,8 +13,23 @@ test.for(NAMES.flatMap((name) => SEEDS.map((seed) => [name, seed] as const)))(
   ([name, seed]) => simulateSwitch(name, seed),
 )
 
+test('A restore raises the level that keeps out brokers which cannot regrow', () => {
+  const settings = { 'store.url': 's3://bucket', 'auto.feature.upgrade.enable': 'false' }
+  return SimCluster.run({ settings }, async (cluster) => {
+    const isRaised = () => hasLevel(cluster.machine(1).broker.member.image(), HISTORY_LEVEL)
+    await cluster.client.createTopic('orders')
+    await cluster.sleep(15_000)
+    expect(isRaised()).toBe(false)
+    loseDisks(cluster, 1)
+    await cluster.startAll()
+    expect(isRaised()).toBe(true)
+  })
+})
+
 test.for([
-  ['A running', 'broker/history/founding', 'await isSilent(ports, signal)', 'true'],
+  ['A running', 'broker/history/founding', 'await isSilent(ports, options)', 'true'],
+  ['A cluster that archives', 'broker/history/founding', '!before.has(commit)', 'false'],
+  ['Only a store', 'broker/history/history', 'ids.includes(this.#storeId)', 'ids.length > 0'],
   ['Blank', 'broker/partitions/topic-rules', 'regrowthOf(image).has(id)', 'false'],
   ['Brokers of', 'peer/handshake', 'own !== other', 'false'],
   ['An unreachable', 'broker/tier/store-sharing', 'bucket.release(error)', 'this.#report(error)'],

@@ -3,8 +3,10 @@
 // takes no write before it has its replicas, and no cluster is healthy on another's bucket.
 import { deepStrictEqual as same, match, ok, rejects } from 'node:assert/strict'
 import { must } from '../../../src/base/assert.ts'
-import type { TopicImage } from '../../../src/cluster/image.ts'
+import { chainProperty } from '../../../src/cluster/decide/history.ts'
+import { PROPERTY_OWNER, type TopicImage } from '../../../src/cluster/image.ts'
 import { readOwner } from '../../../src/tier/bucket/claim.ts'
+import { CLUSTER_KEY } from '../../../src/tier/keys.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
 
@@ -38,7 +40,8 @@ function setSwitch(machines: readonly Machine[], number: number): void {
   }
 }
 
-function loseDisks({ machines }: SimCluster, number: number): void {
+/** Empties all disks, and sets `cluster.restore`. */
+export function loseDisks({ machines }: SimCluster, number: number): void {
   for (const machine of machines) machine.wipe()
   setSwitch(machines, number)
 }
@@ -124,6 +127,86 @@ export const STORIES: Readonly<Record<string, (cluster: SimCluster) => Promise<v
     await checkForeign(cluster, /restored from it elsewhere/)
   },
 
+  async 'A cluster that archives keeps its bucket, although its controller is cut off'(cluster) {
+    const busy = await cluster.client.createTopic('busy', { partitions: 3, configs: TIERED })
+    for (const one of cluster.machines)
+      if (one.broker.member.isController) one.storeLoss = 'refusal'
+    const other = cluster.neighbour('other')
+    for (const machine of other.machines) machine.bucket = cluster.bucket
+    setSwitch(other.machines, 1)
+    const outcome = other.startAll().then(() => 'restored', String)
+    for (let second = 0; second < 20; second++) {
+      await cluster.client.produce(busy, ['more'], second % 3)
+      await cluster.sleep(1000)
+    }
+    match(await outcome, /still runs/)
+  },
+
+  async 'A bucket whose owner is damaged or missing gets no new cluster'(cluster) {
+    loseDisks(cluster, 0)
+    const store = cluster.bucket.connect()
+    await store.put(CLUSTER_KEY, Uint8Array.of(123))
+    await rejects(cluster.startAll(), /not JSON.*may hold a cluster/)
+    await store.delete([CLUSTER_KEY])
+    await rejects(cluster.startAll(), /has snapshots, but no cluster.json/)
+  },
+
+  async 'Only a store that was never claimed is unhealthy in an outage'(cluster) {
+    const cold = cluster.neighbour('cold').bucket
+    for (const machine of cluster.machines) {
+      machine.kill()
+      machine.storeLoss = 'refusal'
+      machine.mirrors = { cold }
+      machine.settings['store.mirrors'] = 'cold=s3://cold'
+    }
+    await cluster.startAll()
+    same(await storeFaults(cluster), ['cold'])
+    for (const machine of cluster.machines) machine.storeLoss = null
+    await healthy(cluster)
+  },
+
+  async 'Only a store that was never claimed is unhealthy after an upgrade'(cluster) {
+    const { member } = cluster.machine(1).broker
+    for (const machine of cluster.machines) machine.storeLoss = 'refusal'
+    await cluster.sleep(2000)
+    for (const [name, value] of member.image().brokerConfigs(PROPERTY_OWNER))
+      if (name.startsWith(chainProperty(''))) await member.controller.setProperty(name, value, null)
+    for (const machine of cluster.machines) machine.kill()
+    await cluster.startAll()
+    same(await storeFaults(cluster), [])
+  },
+
+  async 'A start that has founded nothing leaves the disk blank'(cluster) {
+    loseDisks(cluster, 0)
+    const first = cluster.machine(1)
+    first.storeLoss = 'refusal'
+    const starting = first.start()
+    await cluster.sleep(15_000)
+    first.kill()
+    await starting
+    ok((await first.disk.list('')).includes('raft/'))
+    first.storeLoss = null
+    setSwitch(cluster.machines, 1)
+    await cluster.startAll()
+    await checkRestored(cluster)
+  },
+
+  async 'A survivor does not blame a broker that was restored alone'(cluster) {
+    loseDisks(cluster, 1)
+    await cluster.startAll()
+    await healthy(cluster)
+    const alone = cluster.machine(1)
+    for (const id of [1, 2]) cluster.machine(id).wipe()
+    cluster.machine(3).storeLoss = 'refusal'
+    setSwitch([alone], 2)
+    delete alone.settings['cluster.peers']
+    await alone.start()
+    await cluster.machine(2).start()
+    await cluster.sleep(40_000)
+    const isBlamed = (id: number) => cluster.logged(`disk of broker ${id} is from`).length > 0
+    same([1, 2, 3].filter(isBlamed), [3])
+  },
+
   async 'A restore goes on after power cuts'(cluster) {
     const { prng } = cluster
     loseDisks(cluster, 1)
@@ -178,10 +261,17 @@ export const STORIES: Readonly<Record<string, (cluster: SimCluster) => Promise<v
     await cluster.startAll()
     await cluster.client.produce(await cluster.client.createTopic('fresh'), ['new'])
     await cluster.until(async () => !(await cluster.machine(1).broker.probes.whyNotSynced()))
+    same(await storeFaults(cluster), ['main'], 'INV-103: healthy on an unknown bucket')
     for (const machine of cluster.machines) machine.storeLoss = null
     await cluster.sleep(45_000)
     await checkForeign(cluster, /belongs to cluster .*cluster\.restore=1/)
   },
+}
+
+/** The names of the stores that fail the verdict. */
+async function storeFaults(cluster: SimCluster): Promise<unknown[]> {
+  const { problems } = await cluster.machine(1).broker.probes.verdict()
+  return [...new Set(problems.flatMap(({ text }) => /use the store (\w+)/.exec(text)?.[1] ?? []))]
 }
 
 async function checkForeign(cluster: SimCluster, advice: RegExp): Promise<void> {
@@ -194,12 +284,16 @@ async function checkForeign(cluster: SimCluster, advice: RegExp): Promise<void> 
   }
 }
 
+/** A diskless topic would report each outage, and move the controller. */
+const WITHOUT_DISKLESS = /^(A cluster that archives|Only a store)/
+
 /** Runs a story. */
 export const simulateSwitch = (name: string, seed: number): Promise<void> =>
   SimCluster.run({ seed, settings: SETTINGS }, async (cluster) => {
     await healthy(cluster)
     for (const [topic, configs] of Object.entries(TOPICS))
-      await cluster.client.produce(await cluster.client.createTopic(topic, { configs }), ['old'])
+      if (topic !== 'diskless' || !WITHOUT_DISKLESS.test(name))
+        await cluster.client.produce(await cluster.client.createTopic(topic, { configs }), ['old'])
     await cluster.sleep(15_000)
     await must(STORIES[name], 'The story exists')(cluster)
   })
