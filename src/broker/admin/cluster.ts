@@ -76,7 +76,7 @@ export class ClusterAdmin {
     this.#actor = actor
   }
 
-  /** Returns the verdict on the cluster. It needs no controller and surveys for at most a second. */
+  /** Returns the verdict on the cluster. Its survey needs no controller and takes up to 1 s. */
   async health(): Promise<Verdict> {
     demand(this.#actor, Operation.DESCRIBE)
     await this.#actor.firstClaims()
