@@ -17,6 +17,8 @@ export interface Io {
   readonly input: AsyncIterable<Uint8Array>
   /** Aborted by the first SIGINT or SIGTERM. A second signal exits immediately. */
   readonly stopped: AbortSignal
+  /** For a command whose work or verdict comes after its output. */
+  readonly failOnClosedPipe?: () => void
 }
 
 /** A command has printed its result, and the result is negative. The CLI exits with 3. */
@@ -51,9 +53,10 @@ export function processIo(): Io {
   }
   process.on('SIGINT', onSignal)
   process.on('SIGTERM', onSignal)
+  let pipeCode = 0
   for (const stream of [process.stdout, process.stderr]) {
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      process.exit(error.code === 'EPIPE' ? 0 : 1)
+      process.exit(error.code === 'EPIPE' ? pipeCode : 1)
     })
   }
   return {
@@ -61,6 +64,7 @@ export function processIo(): Io {
     err: streamSink(process.stderr),
     input: process.stdin,
     stopped: stopped.signal,
+    failOnClosedPipe: () => void (pipeCode = 1),
   }
 }
 

@@ -48,12 +48,13 @@ export const describeUsersRequest: Schema<
 
 /**
  * The description. On request it has a stamp for each result, which changes with a credential, and
- * the revoked users and keys.
+ * the revoked users and keys. `barred` has those of them that only a person may admit.
  */
 export const describeUsersResponse: Schema<
   DescribeUserScramCredentialsResponse & {
     readonly stamps: readonly number[]
     readonly revoked: readonly string[]
+    readonly barred: readonly string[]
   }
 > = {
   ...(describeUserScramCredentialsResponse as Schema<never>),
@@ -61,5 +62,6 @@ export const describeUsersResponse: Schema<
     ...describeUserScramCredentialsResponse.fields,
     ['stamps', '[]int32', { tag: 10_000 }],
     ['revoked', '[]string', { tag: 10_001 }],
+    ['barred', '[]string', { tag: 10_002 }],
   ],
 }

@@ -107,6 +107,21 @@ test("a resource from git waits for the claims of keys that are not the operator
   await expect(demandClaims(kube, await cluster(), [])).rejects.toThrow('lacks the claims')
 })
 
+test('the keys record the restore that has served, and not a mistyped one', async () => {
+  const { kube, context, cluster, members, set } = await running()
+  for (const [restore, state] of [
+    [2, 'down'],
+    [1, 'ready'],
+  ] as const) {
+    await kube.patch(await cluster(), { spec: { restore } })
+    const all = (await members()).map((one) => ({ ...one, state }))
+    await keepCustody(context, await cluster(), set, all)
+  }
+  const next = { ...DECLARED, spec: { ...DECLARED.spec, restore: 2 } }
+  const copy = await restored([next, ...(await kube.list(core('Secret')))])
+  await expect(demandClaims(copy.kube, await copy.cluster(), [])).resolves.toBeUndefined()
+})
+
 test('a claim without its volume is lost, unless it has just been restored', async () => {
   const original = await running()
   for (const claim of await original.kube.list(CLAIM))

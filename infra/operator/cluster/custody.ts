@@ -27,8 +27,7 @@ const keysOf = (kube: Kube, cluster: Stratalog): Promise<KubeObject | null> =>
   kube.get(SECRET, secretsOf(cluster)['broker-1'])
 
 /** Returns the number of a cluster's last restore, also once the spec has dropped it. */
-export const restoresOf = (cluster: Stratalog): number =>
-  Math.max(cluster.spec.restore ?? 0, numberOf(cluster))
+export const restoresOf = (cluster: Stratalog): number => cluster.spec.restore || numberOf(cluster)
 
 /** Whether this resource, or the one that it is a copy of, has had brokers. */
 export const hasPast = ({ metadata, spec, status }: Stratalog): boolean =>
@@ -55,7 +54,7 @@ export async function keepCustody(
     const { uid } = cluster.metadata
     const annotations = { [STARTED]: uid, [RESTORED]: cluster.spec.restore?.toString() }
     if (deletes && !isHeld(cluster)) await holdRights(context, true)
-    const isMarked = hasStarted(cluster) && !isRestoring(cluster)
+    const isMarked = hasStarted(cluster) && restoresOf(cluster) === numberOf(cluster)
     const marked = isMarked ? cluster : await kube.patch(cluster, {}, { annotations })
     await setFinalizer(kube, marked, deletes)
     if (members.some(({ state }) => state === 'ready')) await markKeys(kube, cluster)

@@ -5,7 +5,6 @@
 // is deleted only while its resource is still there to say so, and only that needs one.
 import { isGrant } from '../../../src/cli/apply/diff.ts'
 import { DRIVERS, labelOf } from '../../../src/cli/apply/drivers/all.ts'
-import { certifiedBy } from '../../../src/cli/apply/drivers/logins.ts'
 import { isDeny, listsOf } from '../../../src/cli/apply/drivers/rights.ts'
 import { certificateUsers } from '../../../src/cli/apply/drivers/users.ts'
 import { API_VERSION, GROUP } from '../../../src/cli/apply/kinds.ts'
@@ -23,7 +22,7 @@ import { announce, failure, report, type Reported, type Verdict } from '../statu
 import { provide, sourcesOf, type Home, type Provision } from './credentials.ts'
 import { isDeleted, setFinalizer } from './finalizers.ts'
 import { isolatedDriver, ItemsError } from './isolation.ts'
-import { claimantOf, Missing } from './missing.ts'
+import { claimantOf, Missing, nameOf } from './missing.ts'
 
 /** The resources of a namespace, the oldest first, and the kinds that could be listed. */
 export interface Listing {
@@ -42,7 +41,6 @@ export const deletesData = ({ kind, metadata }: Reported): boolean =>
   !isPaused(metadata)
 
 const isDoomed = (object: Reported): boolean => isDeleted(object) && deletesData(object)
-const nameOf = ({ kind, metadata }: Reported): string => `${kind}/${metadata.name}`
 const ownerOf = (object: Reported): string => `the resource ${nameOf(object)}`
 const textOf = (fault: Fault): string =>
   faultText({ ...fault, origin: { ...fault.origin, locate: () => '' } })
@@ -92,7 +90,7 @@ export class Application {
     const own = this.#listing.objects
       .filter((one) => this.#listing.homeOf(one) === cluster)
       .sort((a, b) => Number(owners.has(ownerOf(b))) - Number(owners.has(ownerOf(a))))
-    const missing = await Missing.read(connection, cluster, claims)
+    const missing = await Missing.read(connection, cluster, claims, own)
     await missing.see(kube, own)
     const isManaged = (one: Claim): boolean =>
       one.type === 'user' && one.isProvided === true && claimantOf(one) !== ''
@@ -100,7 +98,7 @@ export class Application {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
       managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
-      certified: certifiedBy(claims),
+      barred: new Set(await revokedSubjects(client, 'barred')),
       revoked: new Set(await revokedSubjects(client)),
       certificateUser: certificateUsers(client),
     }
@@ -150,10 +148,18 @@ export class Application {
     })
   }
 
-  /** A resource of Strimzi's kinds gets no status once its label names another cluster. */
+  #isServed(name: string): boolean {
+    return this.#listing.kinds.includes(name.replace(/\/.*/, ''))
+  }
+
+  /** Reports the access whose resource can get no status. */
   #noteStrays(claims: readonly Claim[]): void {
     const { objects, homeOf } = this.#listing
     const holders = new Set(claims.filter(isGrant).map(claimantOf))
+    for (const name of [...holders].filter((one) => one !== '' && !this.#isServed(one))) {
+      const remedy = "bring back Strimzi's definitions and the operator's value strimzi"
+      add(this.#faults, '', `${name} cannot be listed and keeps its access; ${remedy}`)
+    }
     for (const one of objects.filter((x) => !isOurs(x) && !homeOf(x) && holders.has(nameOf(x)))) {
       const remedy = 'correct its label, or delete it'
       add(this.#faults, '', `${nameOf(one)} names another cluster and keeps its access; ${remedy}`)
@@ -180,7 +186,7 @@ export class Application {
   }
 
   #optionsOf(own: readonly Reported[], missing: Missing, claims: readonly Claim[]): Options {
-    const { objects, kinds, homeOf } = this.#listing
+    const { objects, homeOf } = this.#listing
     const near = objects.filter((one) => (homeOf(one) ?? this.#cluster) === this.#cluster)
     // A mistake in a resource or in its label must not look like its deletion.
     const homeless = near.filter((one) => homeOf(one) === undefined)
@@ -194,13 +200,15 @@ export class Application {
       )
     return {
       covers: (claim) =>
-        kinds.includes(claimantOf(claim).replace(/\/.*/, '')) &&
+        this.#isServed(claimantOf(claim)) &&
         !undecided.has(claimantOf(claim)) &&
         !this.#faults.has(claim.owner) &&
         !isStuck(claim),
       // No other resource may set the password of one that is missing or has a fault.
-      isSibling: (claim) => claimantOf(claim) !== '' && claim.type !== 'user',
-      spared: missing.spared,
+      isSibling: (claim) =>
+        claim.type !== 'user' &&
+        (isGrant(claim) ? this.#isServed(claimantOf(claim)) : claimantOf(claim) !== ''),
+      spared: new Set(missing.spared),
       prevails: true,
       owns: ({ type, name, owner }) =>
         DRIVERS[type].holdsData !== true || doomed.get(owner) === name,

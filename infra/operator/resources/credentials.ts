@@ -40,8 +40,8 @@ export interface Home extends Pick<Connection, 'user' | 'ca'> {
   readonly existing: ReadonlySet<string>
   /** The users whose password a resource has set. */
   readonly managed: ReadonlySet<string>
-  /** The users that a resource has given a certificate. */
-  readonly certified: ReadonlySet<string>
+  /** The subjects that only a person may admit. */
+  readonly barred: ReadonlySet<string>
   /** The revoked principals and keys. */
   readonly revoked: ReadonlySet<string>
   /** The objects that a restore may still bring back. */
@@ -175,11 +175,10 @@ async function revocationOf(home: Home, resource: User, secret: KubeObject | nul
   const { user, method } = loginOf(resource)
   const { authentication = 'external' } = resource.spec
   const name = authentication === 'external' ? user : await home.certificateUser(user)
-  const subjects = [userPrincipal(name)]
-  if (method === 'certificate' && home.certified.has(name))
-    subjects.push(certificatesOf(userPrincipal(name)))
-  const subject = subjects.find((one) => home.revoked.has(one))
-  if (subject !== undefined) return revokedText(subject)
+  const subject = userPrincipal(name)
+  if (home.revoked.has(subject)) return revokedText(subject)
+  if (method === 'certificate' && home.barred.has(certificatesOf(subject)))
+    return revokedText(certificatesOf(subject))
   const leaf = leafOf(secret)
   if (leaf === null || !home.revoked.has(keyOf(leaf))) return null
   return `Its key is revoked; delete the Secret ${secret?.metadata.name} to get a new one`

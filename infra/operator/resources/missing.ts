@@ -31,6 +31,9 @@ interface Roll {
   readonly missing?: readonly string[] | null
 }
 
+/** Returns `KIND/NAME`. */
+export const nameOf = ({ kind, metadata }: Reported): string => `${kind}/${metadata.name}`
+
 /** Returns the `KIND/NAME` of a claim's resource, or '' if the claim is from files. */
 export const claimantOf = ({ owner }: Claim): string => /^the resource (.+)/.exec(owner)?.[1] ?? ''
 
@@ -83,6 +86,7 @@ export class Missing {
     connection: Connection,
     cluster: Stratalog,
     claims: readonly Claim[],
+    objects: readonly Reported[],
   ): Promise<Missing> {
     const { uid, annotations } = cluster.metadata
     const { clusterId } = await connection.client.metadata([])
@@ -96,7 +100,7 @@ export class Missing {
     const names = claims
       .filter((claim) => claimantOf(claim) !== '' && DRIVERS[claim.type].holdsData !== true)
       .map(claimantOf)
-      .concat([...access.keys()])
+      .concat([...access.keys()], restores > 0 ? objects.map(nameOf) : [])
       .flatMap((name) => [name, name.replace(/^(\w*User\/|Access\/User:)/, 'Secret/')])
       .filter((name) => before?.has(name) ?? true)
     return new Missing(cluster, life, names, access)
@@ -121,7 +125,7 @@ export class Missing {
     const { status, metadata } = this.#cluster
     const keys = status?.['life'] ? null : await kube.get(SECRET, secretsOf(this.#cluster).admin)
     if (keys && creatorOf(keys) === metadata.uid) this.names.clear()
-    const present = new Map(objects.map((one) => [`${one.kind}/${one.metadata.name}`, one]))
+    const present = new Map(objects.map((one) => [nameOf(one), one]))
     for (const name of present.keys()) this.names.delete(name)
     for (const entry of this.names) {
       const [kind, name = ''] = entry.split('/')

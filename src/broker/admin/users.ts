@@ -7,7 +7,7 @@ import { KafkaError } from '../../base/errors.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
 import { alterCredentials, type CredentialRules } from '../../cluster/security/credentials.ts'
 import { isNamed } from '../../cluster/security/revocations.ts'
-import { revokedSubjects } from '../../cluster/security/revoked.ts'
+import { isBarred, revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
 import { httpAccess } from '../../config/security/http.ts'
 import type { AccessChange, AccessResult } from '../../ports/admin/security.ts'
@@ -195,9 +195,10 @@ export class UserAdmin {
   }
 
   /** Lists the revoked users and keys. Needs Describe on the cluster. */
-  revoked(): string[] {
+  revoked({ onlyBarred = false } = {}): string[] {
     demand(this.#actor, Operation.DESCRIBE)
-    return revokedSubjects(this.#actor.image().security)
+    const { security } = this.#actor.image()
+    return revokedSubjects(security).filter((one) => !onlyBarred || isBarred(security, one))
   }
 
   /** Ends or restores the access of a user or a key. Needs Alter on the cluster. */
@@ -207,18 +208,19 @@ export class UserAdmin {
     const { principal, certificateKey } = access.identity
     const { action, subject } = change
     const own = certificateKey ? [certificateKey, certificatesOf(principal)] : []
-    if (action === 'revoke' && [principal, ...own].includes(subject)) {
+    const ends = action === 'revoke' || action === 'refuse'
+    if (ends && [principal, ...own].includes(subject)) {
       const text = 'You cannot revoke yourself. Log in as another administrator.'
       throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
     }
-    if (action === 'revoke' && httpAccess(settings.read) === null) {
+    if (ends && httpAccess(settings.read) === null) {
       const text =
         'This broker has no authentication, so gateways learn no revocation from it. Remove the ' +
         "key or the issuer from each gateway's auth file."
       throw new KafkaError(ErrorCode.SECURITY_DISABLED, text)
     }
     const user = subject.replace(/^Certificate:/, 'User:')
-    const isUnknown = action === 'revoke' && user.startsWith('User:') && !isNamed(image(), user)
+    const isUnknown = ends && user.startsWith('User:') && !isNamed(image(), user)
     const work = controller.alterAccess(change, authentication.credentialRules())
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])

@@ -17,6 +17,7 @@ export const describeUserScramCredentialsApi: Api = defineAdminApi({
       results: found.map((one) => ({ ...coded(one), credentialInfos: one.credentials ?? [] })),
       stamps: withStamps ? found.map(({ stamp = 0 }) => stamp) : [],
       revoked: withRevoked ? admin.users.revoked() : [],
+      barred: withRevoked ? admin.users.revoked({ onlyBarred: true }) : [],
     }
   },
   failure: ({ users }, error) => ({

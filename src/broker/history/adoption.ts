@@ -14,6 +14,7 @@ import { storesAhead, type Adopted } from '../../cluster/decide/history.ts'
 import { mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import { OK, errorOutcome, type Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { isRevoked, revokedSubjects } from '../../cluster/security/revoked.ts'
 import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
@@ -113,10 +114,14 @@ async function plan(
   return { items, outcomes, replaced: [...found.values()].filter((one) => one.replacedFrom >= 0) }
 }
 
-/** Names the records in the bucket that no leader here compares. */
+/** Names the revocations and records in the bucket that no leader here compares. */
 function* differences({ member, settings }: Shared, other: ClusterImage): Generator<Outcome> {
   const image = member.image()
   const isArchiving = ({ configs }: TopicImage): boolean => settings.topic(configs).isArchiving
+  for (const subject of revokedSubjects(other.security)) {
+    if (!isRevoked(image.security, subject))
+      yield { ...OK, message: `the other cluster has revoked ${subject}, which has access here` }
+  }
   for (const theirs of other.allTopics()) {
     const { id, name, partitions } = theirs
     const own = image.topicById(id)

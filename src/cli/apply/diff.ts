@@ -6,7 +6,7 @@
 //   2. It was a part of a resource that still exists, such as a user's quota or password.
 //   3. The run prunes, and owns it. Unless it is access, the owner must have created it too.
 import { commandLine } from '../shell.ts'
-import { certifiedBy, NO_CERTIFICATES } from './drivers/logins.ts'
+import { BARRED, NO_CERTIFICATES } from './drivers/logins.ts'
 import { isDeny, listsOf } from './drivers/rights.ts'
 import type { Wanted } from './items.ts'
 import {
@@ -33,6 +33,8 @@ export interface Policy extends Ownership {
   readonly prunes: boolean
   /** The owner of the claims that have no resource. By default they keep theirs. */
   readonly heir?: string | undefined
+  /** The keys of the items whose claims a restore has lost. They stay. */
+  readonly spared?: ReadonlySet<string>
   /** Decides what a prune may delete. By default, that is access and what the owner has created. */
   readonly owns?: (claim: Claim) => boolean
 }
@@ -107,9 +109,7 @@ function diffDeclared(
     const state = observed.states.get(key)
     const own = ledger.get(key) ?? []
     const fingerprint = observed.fingerprints.get(key)
-    // A person has refused these certificates, so only a person admits them.
-    const staysRefused = certifiedBy(own).has(name)
-    const edits = editsOf(item, state).filter(({ to }) => !staysRefused || to !== undefined)
+    const edits = editsOf(item, state).filter(({ from }) => type !== 'login' || from !== BARRED)
     const isRecorded = own.some((x) => x.fingerprint === fingerprint && x.id === state?.id)
     const hasSecret = state && (state.hasSecret ?? isRecorded)
     // The operator cannot make up a password at this point.
@@ -155,6 +155,10 @@ interface Situation extends Declared, Policy, Pick<Observed, 'superUsers'> {
   readonly parents: ReadonlyMap<string, Resource>
   /** The keys of the lists of the declared users' and roles' rights, complete or not. */
   readonly users: ReadonlySet<string>
+  /** The keys of the lists in which the run declares a grant. */
+  readonly granted: ReadonlySet<string>
+  /** The resources that have claims. */
+  readonly applied: ReadonlySet<string>
 }
 
 /** Whether an item lets a client do something. */
@@ -170,6 +174,20 @@ function fateOfLogin({ name, fields }: State, named: readonly Claim[]): Fate | n
   return methods.includes('external')
     ? { why: `a token or certificate of it works until you run: ${remedy}` }
     : {}
+}
+
+/** Whether a deletion may hit what others rely on. */
+function isDoubtful(
+  state: State,
+  claims: readonly Claim[],
+  resource: Resource | undefined,
+  run: Situation,
+): boolean {
+  // After a restore, another set's deny has no claim either.
+  if (resource) return isDeny(state) && claims.length === 0 && !run.applied.has(parentOf(resource))
+  // An export has the ACLs of a certificate, and no resource for its user.
+  if (state.type === 'login') return run.granted.has(`acl User:${state.name}`)
+  return !claims.some(({ isOwn }) => isOwn)
 }
 
 function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
@@ -190,6 +208,10 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
     ...lists.map((list, at) => (isBorrowed(at) ? undefined : run.lists.get(list))),
     ...parts.map(({ parent }) => run.parents.get(parent)),
   ].find(Boolean)
+  if (run.spared?.has(keyOf(state)))
+    return resource && isGrant(state)
+      ? { why: 'see the status of the Stratalog', isExcess: true }
+      : {}
   const other = all.find((claim) => !run.covers(claim))
   const isPaused = [keyOf(state), `list ${lists[0]}`].some((key) => run.paused.has(key))
   if (isPaused || (other && run.isSibling?.(other)))
@@ -205,7 +227,7 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   if (resource !== undefined || (run.prunes && claims.length > 0)) {
     const edits = type === 'login' ? [NO_CERTIFICATES] : []
     const keepsAccess = type === 'user' && run.lists.has(keyOf(state))
-    const isAdopted = !resource && type !== 'login' && !claims.some(({ isOwn }) => isOwn)
+    const isAdopted = isDoubtful(state, claims, resource, run)
     return { change: { type, name, state, resource, edits, keepsAccess, isAdopted } }
   }
   if (claims.length > 0) return { claims, why: '--prune deletes it', isExcess: isGrant(state) }
@@ -230,7 +252,10 @@ export function diff(
   )
   const users = new Set(logins.map(({ name }) => `acl User:${name}`))
   for (const { type, name } of wanted.items) if (type === 'list') users.add(`acl ${name}`)
-  const run = { ...wanted, ...policy, superUsers: observed.superUsers, parents, users }
+  const granted = new Set(wanted.items.filter(isGrant).map((item) => listsOf(item)[0]))
+  const applied = new Set(observed.claims.filter(policy.covers).map(({ parent }) => parent))
+  const { superUsers } = observed
+  const run = { ...wanted, ...policy, superUsers, parents, users, granted, applied }
   const fates = [...observed.states]
     .filter(([key]) => !declared.has(key))
     .map(([key, state]) => ({ state, ...fateOf(state, ledger.get(key) ?? [], run) }))

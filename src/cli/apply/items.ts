@@ -262,6 +262,8 @@ class Translator {
       if (operations.length === 0) this.#refuse([...at, 'operations'], 'name an operation')
       const name = resource.type === 'cluster' ? CLUSTER_NAME : (resource.name ?? '')
       if (name === '') this.#refuse([...at, 'resource', 'name'], 'this field is required')
+      if (/^\w+:\s|\s$/.test(principal) || (resource.type === 'topic' && /[\s,]/.test(name)))
+        this.#note('warnings', at, 'a space or a comma counts as a part of the name')
       const isSubject = resource.type === 'subject'
       const isEverySubject = isSubject && name === '*'
       const isPrefix = resource.patternType === 'prefix' || isEverySubject

@@ -109,7 +109,7 @@ export interface Change extends Named {
   readonly edits: readonly Edit[]
   /** Marks the deletion of a password whose user now has another login. Others revoke the user. */
   readonly keepsAccess?: boolean
-  /** Marks the prune of an item that the files have not created. */
+  /** Marks a deletion that others may not expect, as of an item that the files have adopted. */
   readonly isAdopted?: boolean
 }
 
@@ -120,8 +120,10 @@ export const isCreation = ({ state }: Change): boolean => state === undefined
 export interface Sources {
   text(path: string, resource: Resource): Promise<string>
   secret(ref: SecretRef, resource: Resource): Promise<string>
-  /** Returns a password for a new user, after it has stored it. */
+  /** Returns the stored password of a user that the cluster lacks, or stores a new one. */
   newPassword(user: string): Promise<string>
+  /** Sets a stored password aside, so that it is never used again. */
+  retire?(user: string): Promise<void>
 }
 
 /** The connections to a cluster. */

@@ -57,19 +57,19 @@ function holderOf(claim: Claim): string {
 
 /**
  * Release 0.3.0 has recorded no logins. Its user without a password may have a certificate, which
- * must end when the user leaves or gets a password.
+ * must end when the user leaves its last set or gets a password.
  */
 export function impliedLogins(
-  own: readonly Claim[],
-  items: readonly Item[],
   all: readonly Claim[],
+  items: readonly Item[],
+  { covers }: Ownership,
 ): Claim[] {
   const settled = new Set(
     [...all, ...items.filter(({ method }) => method !== 'password')].map(keyOf),
   )
-  const passwords = new Set(all.filter(({ type }) => type === 'user').map(holderOf))
-  return [...new Map(own.map((claim) => [holderOf(claim), claim]))]
-    .filter(([key]) => key.startsWith('login ') && !settled.has(key) && !passwords.has(key))
+  const exempt = new Set(all.filter((one) => one.type === 'user' || !covers(one)).map(holderOf))
+  return [...new Map(all.map((claim) => [holderOf(claim), claim]))]
+    .filter(([key]) => key.startsWith('login ') && !settled.has(key) && !exempt.has(key))
     .map(([key, { owner, parent }]) => {
       const name = key.slice('login '.length)
       return { type: 'login', name, owner, parent, isOwn: false, method: 'certificate' }

@@ -20,8 +20,6 @@ import { isPaused, isUnmanaged, NOWHERE, type Resource } from './resource.ts'
 export interface Options extends Policy, Pick<Run, 'sources' | 'acceptsLoss' | 'isPreview'> {
   /** The set's resources in other namespaces, which may be in this cluster too. */
   readonly neighbours?: readonly Resource[]
-  /** The keys of items that stay although no resource declares them. */
-  readonly spared?: readonly string[]
   /** Runs if the plan must wait for another run. */
   readonly onWait?: () => Promise<void>
   /** Runs once the plan is sure to be carried out. */
@@ -74,7 +72,7 @@ export async function makePlan(
   const wanted = {
     items: declared.items.filter(({ resource }) => isUsed(resource)),
     lists: new Map([...declared.lists].filter(([, resource]) => isUsed(resource))),
-    paused: new Set(paused.items.map(keyOf).concat(options.spared ?? [])),
+    paused: new Set(paused.items.map(keyOf)),
   }
   const frozen = Map.groupBy(
     all.filter((one) => !isUsed(one)),
@@ -86,7 +84,7 @@ export async function makePlan(
       ?.find(({ metadata }) => (namespace ?? metadata.namespace) === metadata.namespace)
   const ledger = await ledgerOf(cluster, declared, options)
   const stored = ledger?.claims ?? []
-  const claims = stored.concat(impliedLogins(stored.filter(options.covers), wanted.items, stored))
+  const claims = stored.concat(impliedLogins(stored, wanted.items, options))
   const taken = takenClaims(wanted, claims, options)
   const policy: Policy = {
     ...options,
@@ -124,6 +122,12 @@ export async function makePlan(
     refused.add(keyOf(change))
     faults.push(faultOf(change, message, field))
   }
+  const lockouts = lockedOut(wanted.items, seen.states)
+  // A password goes only if its successor works.
+  for (const change of difference.changes.filter(({ keepsAccess }) => keepsAccess)) {
+    const lockout = lockouts.find(({ origin }) => origin === change.resource?.origin)
+    if (lockout) fail(change, lockout.message)
+  }
   for (const [type, changes] of Map.groupBy(difference.changes, ({ type }) => type))
     await driverOf(cluster, type).check?.({ ...cluster, ...options, fail }, changes)
   for (const { origin } of faults) faulty.add(origin)
@@ -134,7 +138,6 @@ export async function makePlan(
   const isOpen =
     possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
   const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
-  const lockouts = lockedOut(wanted.items, seen.states, recorded)
   warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
   const unmanaged = new Set(
     paused.items.filter((one) => isUnmanaged(one.resource.metadata)).map(keyOf),

@@ -121,11 +121,25 @@ function shapeFaults(shape: z.ZodType, document: unknown, origin: Origin): Fault
   })
 }
 
+/** Tools add their own fields to `metadata`, so only those that look like ours are faults. */
+function strayFields(shape: z.ZodType, metadata: unknown, origin: Origin): Fault[] {
+  const [own, ofSpec] = [fieldsAt(shape, ['metadata']), ['spec', ...fieldsAt(shape, ['spec'])]]
+  return Object.keys(isRecord(metadata) ? metadata : {})
+    .filter((key) => !own.includes(key))
+    .flatMap((key) => {
+      const hint = ofSpec.includes(key)
+        ? '; it does not belong below metadata'
+        : suggestion(key, ['labels', 'annotations', 'namespace'])
+      return hint ? { origin, path: ['metadata', key], message: `unknown field${hint}` } : []
+    })
+}
+
 /** A misspelt group or kind must not pass as foreign, because a prune would delete its objects. */
 function isForeign(apiVersion: string, kind: string): boolean {
   const [group = ''] = apiVersion.split('/')
   if (/^Kafka(Topic|User)$|\W/.test(kind)) return false
-  if (group === STRIMZI_GROUP) return nearest(kind, ['KafkaTopic', 'KafkaUser']) === null
+  if (group === STRIMZI_GROUP)
+    return !DOCUMENTS.has(kind) && nearest(kind, ['KafkaTopic', 'KafkaUser']) === null
   if (apiVersion === API_VERSION) return kind === 'Stratalog'
   return nearest(group, [GROUP]) === null && (group.includes('.') || !DOCUMENTS.has(kind))
 }
@@ -149,6 +163,7 @@ export function resourceOf(document: unknown, origin: Origin): Resource | Fault[
     ? Object.fromEntries(Object.entries(given['spec']).filter(([, value]) => value !== null))
     : (given['spec'] ?? {})
   const faults = shapeFaults(shape, { ...given, spec }, origin)
+  faults.push(...strayFields(shape, given['metadata'], origin))
   if (faults.length > 0) return faults
   return { kind, metadata: given['metadata'], spec, origin } as Resource
 }

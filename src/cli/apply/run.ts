@@ -5,6 +5,7 @@ import { stringify } from 'yaml'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { REGISTRY_SETTING } from '../../cluster/topic-name.ts'
 import { withRegistry } from '../../services/schemas/commands/connection.ts'
+import { revokedSubjects } from '../client/access.ts'
 import { withClient, type ListingFlags } from '../commands/common.ts'
 import { CheckFailedError, confirm, type Io } from '../io.ts'
 import { resolveTarget } from '../profile.ts'
@@ -13,6 +14,7 @@ import { oneOf } from '../values.ts'
 import { isGrant } from './diff.ts'
 import { DRIVERS, labelOf } from './drivers/all.ts'
 import { readCopies } from './drivers/links.ts'
+import { isDeny } from './drivers/rights.ts'
 import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
 import { readFiles, type FileSet } from './input/files.ts'
 import { fileSources, selects } from './input/secrets.ts'
@@ -58,8 +60,9 @@ function editText(change: Change, { field, from, to }: Edit): string {
   return `    ${field}: ${shown.join(' -> ')}`
 }
 
-function planLines({ changes, excess }: Plan, hasColor: boolean): string[] {
-  const verdict = excess.length > 0 ? 'gives more access than' : 'matches'
+function planLines({ changes, excess, lockouts }: Plan, hasColor: boolean): string[] {
+  let verdict = lockouts > 0 ? 'gives less access than' : 'matches'
+  if (excess.length > 0) verdict = 'gives more access than'
   if (changes.length === 0) return [`No changes. The cluster ${verdict} the files.`]
   const lines = changes.flatMap((change) => {
     const { sign, color } = ACTIONS[actionOf(change)]
@@ -181,6 +184,8 @@ function leftBehind({ ledger, recorded }: Plan, owners: Owners): string[] {
 function doubtOf({ changes }: Plan, { resources, blanks }: FileSet): string | null {
   const deletions = changes.filter(({ item }) => item === undefined)
   const doomed = deletions.filter(({ type, isAdopted }) => DRIVERS[type].holdsData ?? isAdopted)
+  if (doomed.some((one) => one.resource && isDeny(one)))
+    return 'A deleted deny may be that of files that have not run yet'
   if (doomed.length > 0) return `${counted(doomed.length, 'deletion')} cannot be undone`
   // Nothing to read is more often a failed checkout or decryption than a wish.
   const [blank] = resources.length === 0 ? ['the set'] : blanks
@@ -194,10 +199,13 @@ export async function applyFiles(
   paths: readonly string[],
   flags: ApplyFlags,
 ): Promise<void> {
+  io.failOnClosedPipe?.()
   const owners = new Owners(flags)
   const files = await readFiles(paths, io, owners)
   if (flags.prune && owners.hasPipe)
     throw new UsageError('A pipe has no name, so --prune needs --owner')
+  if (flags.prune && owners.hasLooseFiles)
+    throw new UsageError('A file may be a part of its set, so --prune needs the folder or a pipe')
   if (flags.formerOwner && owners.name === undefined)
     throw new UsageError(`--former-owner needs one new name, in ${OWNER_FILE} or as --owner`)
   if (flags.formerOwner && files.resources.some(({ metadata }) => isPaused(metadata)))
@@ -214,6 +222,9 @@ export async function applyFiles(
       ...(skipped > 0 ? [`note: skipped ${counted(skipped, 'foreign or paused object')}`] : []),
       ...(needsName ? [owners.hasPipe ? UNNAMED_PIPE : UNNAMED_FILES] : []),
       ...leftBehind(plan, owners),
+      ...(plan.changes.some(({ resource }) => !resource) ? files.blanks : []).map(
+        (path) => `warning: ${path} has no resource`,
+      ),
       ...plan.kept.map(
         ([one, why]) => `note: ${labelOf(one)} has left the files and stays; ${why}`,
       ),
@@ -240,7 +251,11 @@ export async function applyFiles(
       sources: fileSources(files, flags, clusterId ?? '', io),
       onWait: () => io.err.write('note: another run is changing the cluster; waiting for it\n'),
     }
-    const plan = (): Promise<Plan> => makePlan(cluster, resources, options)
+    const plan = async (): Promise<Plan> => {
+      const made = await makePlan(cluster, resources, options)
+      owners.checkPlace(files.resources, made.ledger?.claims ?? [])
+      return made
+    }
     const attempt = async (first: Plan): Promise<[Plan, Fault[]]> => {
       const doubt = flags.yes ? null : doubtOf(first, files)
       if (doubt === null && first.faults.length === 0) {
@@ -290,6 +305,9 @@ export function exportFiles(
     const hasLinks = states.some(({ type }) => type === 'link')
     const own = withoutMirrors(states, hasLinks ? (await readCopies(cluster.client)).acls : [])
     await printLines(io.err, own.flatMap(caveatsOf))
+    const hasAccess = own.some(isGrant)
+    for (const subject of hasAccess ? await revokedSubjects(cluster.client, 'barred') : [])
+      await io.err.write(`warning: the export lacks the revocation of ${subject}\n`)
     const items = documentsOf(own)
     const list = { apiVersion: 'v1', kind: 'List', items }
     if (flags.json) return printLines(io.out, [JSON.stringify(list, null, 2)])

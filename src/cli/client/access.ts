@@ -6,12 +6,15 @@ import { check } from './retry.ts'
 import { alterAccess, describeUserScramCredentials } from './security-apis.ts'
 
 /** Returns the revoked users and keys. Kafka and older brokers have none. */
-export async function revokedSubjects(client: Client): Promise<readonly string[]> {
+export async function revokedSubjects(
+  client: Client,
+  which: 'revoked' | 'barred' = 'revoked',
+): Promise<readonly string[]> {
   // No user has this name, and an empty list would describe all.
   const body = { users: [{ name: '*' }], withRevoked: true }
   const response = await client.callAny(describeUserScramCredentials, body)
   check(response.errorCode, 'Cannot list the revocations', response.errorMessage)
-  return response.revoked
+  return response[which]
 }
 
 /** Makes a change. Returns a line of warning, or '' if every broker has it. */

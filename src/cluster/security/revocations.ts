@@ -49,7 +49,8 @@ export function alterAccess(
   const deleted = alterCredentials(image, deletions, { ...rules, keepsAccess: undefined })
   const failed = deleted.result.find(({ code }) => code !== ErrorCode.NONE)
   if (failed !== undefined) throw new KafkaError(failed.code, failed.message ?? '')
-  const records = endingRecords(image.security, subjects, action === 'revoke' ? BARRED : undefined)
+  const weaker = action === 'refuse' && !isBarred(image.security, subject) ? REFUSED : undefined
+  const records = endingRecords(image.security, subjects, action === 'revoke' ? BARRED : weaker)
   const entry = [...deleted.entries.flat(), ...records]
   return { entries: isReady ? [entry] : [[FEATURE], entry], result: null }
 }

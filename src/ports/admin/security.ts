@@ -50,8 +50,11 @@ export interface NewUser {
   readonly password: string
 }
 
-/** `disconnect` ends Kafka connections and delegation tokens, and leaves all other credentials. */
-export const ACCESS_ACTIONS = ['revoke', 'disconnect', 'admit', 'admit-password'] as const
+/**
+ * `disconnect` ends Kafka connections and delegation tokens, and leaves all other credentials.
+ * `refuse` is a tool's revocation: it leaves passwords, and files may lift it from certificates.
+ */
+export const ACCESS_ACTIONS = ['revoke', 'refuse', 'disconnect', 'admit', 'admit-password'] as const
 
 /** A change to the access of `User:NAME`, or of the certificates with the key `Key:SHA256`. */
 export interface AccessChange {

@@ -1,9 +1,12 @@
 // Tests whose an object is, which secrets count, and that runs exclude each other.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdirSync, renameSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
 import { LEASE } from '../../../src/cli/apply/lock.ts'
+import { launcher } from '../../broker/broker-process.ts'
 import { Stage } from '../security/stage.ts'
 import { resource, rule } from './samples.ts'
 
@@ -118,7 +121,7 @@ test("a handover deletes none of the other owner's data", async () => {
   await record('["heir","topic","lent"]', claim)
   save('a.yaml')
   const flags = '--owner heir --take-from lender --prune --yes'
-  expect(await apply(`a.yaml ${flags}`)).toContain('No changes')
+  expect(await apply(` ${flags}`)).toContain('No changes')
 })
 
 test('a failed revocation keeps a deny, and holds up no password', async () => {
@@ -324,6 +327,83 @@ test("a new user does not get another cluster's password", async () => {
   await logIn(stage.read(path))
   expect(stage.read(`secrets/${folder}/password`)).toBe('staging')
 })
+
+test('a user who was deleted and made anew by hand can be revoked', async () => {
+  for (const verb of ['create', 'delete', 'create']) await stage.ok(`user ${verb} twice`)
+  save('a.yaml', resource('User', 'twice', { revoked: true }))
+  await apply()
+  expect(await stage.ok('user list')).not.toContain('twice')
+  expect((await stage.run('export')).err).toContain('lacks the revocation of User:twice')
+})
+
+test.each([
+  ['label', (name: string) => ({ labels: { 'strimzi.io/cluster': name } }), ' --cluster dev'],
+  ['namespace', (namespace: string) => ({ namespace }), ''],
+])('a set with another %s prunes nothing until that is confirmed', async (_, place, flag) => {
+  save('stratalog.owner', folder)
+  save('a.yaml', resource('User', folder, {}, place('prod')))
+  await apply()
+  save('a.yaml', resource('Topic', folder, {}, place('dev')))
+  const [remedy] = /--former-owner \S+/.exec(await apply(' --prune --yes', 2)) ?? []
+  expect(await apply(`${flag} --prune ${remedy}`)).toContain(`- user ${folder}`)
+})
+
+test.each([
+  [resource('Topic', 'odd').replace('stratalog.io', 'kafka.strimzi.io'), '', 'apiVersion'],
+  [resource('User', 'odd', {}, { revoked: true }), '', 'metadata.revoked'],
+  [resource('User', 'odd', {}, { anotations: {} }), '', 'did you mean annotations'],
+  [resource('User', 'odd'), 'a.yaml --owner odd --prune', 'needs the folder'],
+])('%j with %j is refused', async (text, rest, reason) => {
+  save('a.yaml', text)
+  expect(await apply(rest, 2)).toContain(reason)
+})
+
+test("without claims, as after a restore, files undo nobody's limits", async () => {
+  await stage.ok('user revoke Certificate:back')
+  await stage.ok('acl grant back --deny --operation read --topic pay')
+  save('a.yaml', resource('User', 'back', { authentication: 'certificate', acls: [] }))
+  expect(await apply('', 2)).toContain('deny')
+  await apply(' --yes')
+  expect(await stage.ok('user revoked')).toContain('Certificate:back')
+})
+
+test('a generated password returns if it was lost, and goes only for a login that works', async () => {
+  save('a.yaml', resource('User', folder))
+  await apply()
+  const deployed = stage.read(`secrets/${folder}/password`)
+  await stage.ok(`user delete ${folder} --password-only`)
+  await apply()
+  await stage.ok(`user revoke Certificate:${folder}`)
+  save('a.yaml', resource('User', folder, { authentication: 'certificate' }))
+  await apply('', 2)
+  await logIn(deployed)
+})
+
+test('a certificate whose ACLs are still declared ends only with consent', async () => {
+  const acls = [rule('a,b', 'Read')]
+  save('a.yaml', resource('User', folder, { authentication: 'certificate', acls }))
+  expect(await apply()).toContain('a comma counts')
+  save('a.yaml', resource('Acl', folder, { principal: folder, acls }))
+  await apply(' --prune', 2)
+})
+
+test("an older version's user keeps its certificates while another set has it", async () => {
+  const name = JSON.stringify({ user: folder })
+  for (const owner of [folder, 'second']) {
+    const claim = { type: 'quota', name, owner, parent: `User/${folder}`, isOwn: true }
+    await record(JSON.stringify([owner, 'quota', name]), claim)
+  }
+  save('a.yaml')
+  expect(await apply(` --owner ${folder} --prune --yes`)).toContain('No changes')
+})
+
+test('a run whose output is cut off fails', async () => {
+  save('a.yaml', resource('Topic', folder))
+  const words = ['apply', folder, '--check', '--profile', 'secure/admin/profile.yaml']
+  const child = spawn(launcher, words, { cwd: stage.folder, stdio: ['ignore', 'pipe', 'ignore'] })
+  child.stdout.destroy()
+  expect(await once(child, 'exit')).toEqual([1, null])
+}, 120_000)
 
 test('of simultaneous runs, one gets a disputed user and all get their own', async () => {
   const codes = async (nameOf: (team: number) => string): Promise<number[]> => {

@@ -174,13 +174,14 @@ test('access that a bucket brings back without its owners stays, and is reported
   await settled()
   const [before, backup] = [await state(), lose()]
   const isLate = ({ kind, metadata }: Reported): boolean =>
-    kind === 'Acl' || (kind === 'Secret' && metadata.name === 'bob')
+    kind === 'Acl' || (kind === 'Secret' && /bob|bare/.test(metadata.name))
   await stage.ok('topic delete __stratalog_apply')
   await restore(backup.filter((one) => !isLate(one) && one.metadata.name !== 'lost'))
   await kube.patch(named('Stratalog', 'log'), { spec: { restore: 1 } })
   for (const late of [[], backup.filter(isLate)]) {
     await restore(late)
     await settled()
+    expect(await verdict('User', 'ann')).toMatch(late.length > 0 ? /^Ready/ : /more.* stays/)
     expect(await state()).toEqual(before)
   }
   expect(await missing()).toEqual(['Access/User:lost', 'Secret/lost'])

@@ -21,7 +21,8 @@ export const kube = new Kube(api, 'own')
 export const demandLead = vi.fn<() => void>()
 const settings = { strimzi: 'v1', name: 'operator', namespace: 'ops' } as Settings
 /** Each pass is that of a new process. */
-export const pass = () => resourcesPass({ kube, settings, demandLead })()
+export const pass = (more: Partial<Settings> = {}) =>
+  resourcesPass({ kube, settings: { ...settings, ...more }, demandLead })()
 export const POLICY = 'stratalog.io/deletion-policy'
 export const DELETES = { annotations: { [POLICY]: 'Delete' } }
 

@@ -164,9 +164,11 @@ test('a certificate ends with its resource, and a user of files gets none', asyn
   expect(await verdict('KafkaUser', 'gone')).toMatch(/^Failed: .*user admit Certificate:gone/)
 })
 
-test('a user whose label leaves the cluster is reported', async () => {
+test('a user who can no longer be listed, or names another cluster, is reported', async () => {
   const user = await create('KafkaUser', 'stray', TLS)
   await settled()
+  await pass({ strimzi: '' })
+  expect(await warnings()).toContain('cannot be listed and keeps its access')
   await kube.patch(named('KafkaUser', 'stray'), {}, inCluster('kafka'))
   await pass()
   expect(await warnings()).toContain('KafkaUser/stray names another cluster')

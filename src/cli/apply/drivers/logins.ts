@@ -23,26 +23,20 @@ export const REVOKED: Fields = { revoked: 'true' }
 /** The edit that ends a login's certificates. */
 export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
-/** Returns the names that have a certificate. Files never lift a later refusal. */
-export const certifiedBy = (claims: readonly Claim[]): Set<string> =>
-  new Set(claims.filter(({ method }) => method === 'certificate').map(({ name }) => name))
+/** The state of certificates that a person has revoked. Files never lift it. */
+export const BARRED = 'revoked'
 
 /** Tells how to end a revocation. */
 export const revokedText = (subject: string): string =>
   `${subject} is revoked until you run: ${commandLine('stratalog', 'user', 'admit', subject)}`
 
 /** Warns of the declared users that cannot log in. */
-export function lockedOut(
-  items: readonly Item[],
-  states: ReadonlyMap<string, State>,
-  claims: readonly Claim[],
-): Fault[] {
-  const certified = certifiedBy(claims)
+export function lockedOut(items: readonly Item[], states: ReadonlyMap<string, State>): Fault[] {
   return items.flatMap((item) => {
     const { type, name, method, resource } = item
     if (type !== 'login' || method === 'password' || item.fields === REVOKED) return []
     const { revoked, certificates } = states.get(keyOf(item))?.fields ?? {}
-    if (!revoked && !(certificates && method === 'certificate' && certified.has(name))) return []
+    if (!revoked && !(certificates === BARRED && method === 'certificate')) return []
     const subject = revoked ? userPrincipal(name) : certificatesOf(userPrincipal(name))
     return { origin: resource.origin, path: [], message: revokedText(subject) }
   })
@@ -73,20 +67,24 @@ export function oldCertificates(
 }
 
 const requestsOf = ({ name, edits }: Change): AccessChange[] =>
-  edits.map(({ field, to }) => ({
-    action: to === undefined ? 'admit' : 'revoke',
-    subject: field === 'revoked' ? userPrincipal(name) : certificatesOf(userPrincipal(name)),
-  }))
+  edits.map(({ field, to }) =>
+    field === 'revoked'
+      ? { action: 'revoke', subject: userPrincipal(name) }
+      : { action: to ? 'refuse' : 'admit', subject: certificatesOf(userPrincipal(name)) },
+  )
 
 /** Names, with their revocations. */
 export const logins: Driver = {
   async read({ client }, wanted) {
     const revoked = new Set(await revokedSubjects(client))
+    const barred = new Set(await revokedSubjects(client, 'barred'))
     return [...(wanted?.keys() ?? [])].map((name) => {
       const principal = userPrincipal(name)
       const fields = {
-        ...(revoked.has(principal) && REVOKED),
+        ...(revoked.has(principal) && { revoked: 'except for a password' }),
+        ...(barred.has(principal) && REVOKED),
         ...(revoked.has(certificatesOf(principal)) && { certificates: NO_CERTIFICATES.to }),
+        ...(barred.has(certificatesOf(principal)) && { certificates: BARRED }),
       }
       return { type: 'login', name, fields }
     })
@@ -95,6 +93,7 @@ export const logins: Driver = {
   async write({ client, demandLead, fail }, changes) {
     for (const change of changes) {
       for (const request of requestsOf(change)) {
+        client.stopped.throwIfAborted()
         demandLead?.()
         const problem = await changeAccess(client, request).catch((error: unknown) => {
           if (error instanceof OperatingError) return error.message

@@ -5,11 +5,12 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { principalsOf } from '../../../config/security/authorization.ts'
 import { createHashing } from '../../../platform/hashing.ts'
-import { principalName } from '../../../security/identity.ts'
+import { principalName, userPrincipal } from '../../../security/identity.ts'
 import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl/scram.ts'
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
 import { UserCondition } from '../../../wire/users.ts'
+import { revokedSubjects } from '../../client/access.ts'
 import { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
@@ -147,6 +148,11 @@ export const users: Driver = {
   },
 
   async write(run, changes) {
+    // A restore loses passwords without a deletion, and only then do the stored ones return.
+    const deleted = new Set(await revokedSubjects(run.client))
+    for (const { name, item } of changes)
+      if (!item || (item.secret === undefined && deleted.has(userPrincipal(name))))
+        await run.sources.retire?.(name)
     // A random password must not replace that of a user who has appeared since the plan.
     const conditionOf = ({ state, item }: Change): number =>
       (state ?? item?.secret) === undefined ? UserCondition.ABSENT : UserCondition.NONE

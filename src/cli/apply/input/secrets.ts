@@ -86,6 +86,10 @@ export function fileSources(
   /** Returns the id of the cluster that a folder's password was made for. */
   const homeOf = async (user: string): Promise<string | null> =>
     existsSync(pathOf(user, '.cluster')) ? readValue(pathOf(user, '.cluster'), 'the file') : null
+  const generatedPath = async (user: string): Promise<string> =>
+    (await homeOf(user)) === clusterId
+      ? pathOf(user, 'password')
+      : pathOf(user, clusterId, 'password')
   const storedPath = async (name: string, key: string, { metadata }: Resource): Promise<string> => {
     if (flags.namespace?.includes(',')) return pathOf(metadata.namespace ?? '', name, key)
     const isForeign = ((await homeOf(name)) ?? clusterId) !== clusterId
@@ -108,16 +112,19 @@ export function fileSources(
       throw new UsageError(`The Secret ${name} needs ${key} in data (base64) or stringData (text)`)
     },
     async newPassword(user) {
-      const first = pathOf(user, 'password')
-      if (!existsSync(first)) await replaceFile(pathOf(user, '.cluster'), clusterId)
-      const path = (await homeOf(user)) === clusterId ? first : pathOf(user, clusterId, 'password')
-      const password = randomSecret()
+      if (!existsSync(pathOf(user, 'password')))
+        await replaceFile(pathOf(user, '.cluster'), clusterId)
+      const path = await generatedPath(user)
+      const stored = existsSync(path) ? await readValue(path, 'the password in') : ''
+      const password = stored || randomSecret()
       await replaceFile(join(dirname(path), '.gitignore'), '*\n')
-      // That of an earlier user with this name may have leaked.
-      if (existsSync(path)) await rename(path, `${path}.old`)
       await replaceFile(path, `${password}\n`)
       await io.err.write(`note: the password of ${user} is in ${path}\n`)
       return password
+    },
+    async retire(user) {
+      const path = await generatedPath(user)
+      if (existsSync(path)) await rename(path, `${path}.old`)
     },
   }
 }

@@ -12,11 +12,14 @@ import { UsageError } from '../../../base/errors.ts'
 import { readText } from '../../text-files.ts'
 import type { Claim } from '../model.ts'
 import { namesOwner, type Ownership } from '../owners.ts'
+import { clusterOf, type Resource } from '../resource.ts'
 
 /** The file that names the set in its folder and below. */
 export const OWNER_FILE = 'stratalog.owner'
 /** The owner of what comes from a pipe. All pipes share it, so it may not prune. */
 export const PIPE = 'a pipe'
+
+type Place = string | undefined
 
 /** The flags that decide whose claims a run has. */
 export interface SetFlags {
@@ -82,6 +85,37 @@ export class Owners implements Ownership {
     return this.#files.has(PIPE)
   }
 
+  /** Whether `--owner` names single files, which may be only a part of their set. */
+  get hasLooseFiles(): boolean {
+    return this.#flags.owner !== undefined && this.#folders.size === 0 && this.#places.size > 0
+  }
+
+  /** Throws if the set was applied here with other labels or namespaces, as dev's is to prod. */
+  checkPlace(resources: readonly Resource[], claims: readonly Claim[]): void {
+    const { formerOwner, namespace } = this.#flags
+    const own = formerOwner ? [] : claims.filter(({ owner }) => owner === this.name)
+    const check = (noun: string, recorded: Place[], given: Set<Place>): void => {
+      const [old, next] = [recorded.find(Boolean), [...given].find(Boolean)]
+      if (!old || !next || recorded.some((one) => one && given.has(one))) return
+      throw new UsageError(
+        `Here the set ${this.name} has the ${noun} ${old}, and these files have ${next}; check ` +
+          `the profile, or confirm the change with --former-owner ${this.name}`,
+      )
+    }
+    const all = resources.map(({ metadata }) => metadata)
+    check(
+      'label',
+      own.map(({ cluster }) => cluster),
+      new Set(all.map(clusterOf)),
+    )
+    if (namespace === undefined)
+      check(
+        'namespace',
+        own.map((one) => one.namespace),
+        new Set(all.map((one) => one.namespace)),
+      )
+  }
+
   /** Returns the owner of a pipe. */
   async addPipe(): Promise<string> {
     await this.#enter([])
@@ -110,7 +144,10 @@ export class Owners implements Ownership {
     const owner = claim.owner.slice(claim.owner.startsWith(prefix) ? prefix.length : 0)
     const wasDeleted = ([place, folder]: [string, string]): boolean =>
       owner.startsWith(place) && !existsSync(join(folder, owner.slice(place.length)))
-    if (!isSelected(this.#flags, claim)) return false
+    // A set that is its own former owner has changed its label.
+    const isRelabelled = owner === this.name && formerOwner.includes(owner)
+    if (!isSelected(this.#flags, isRelabelled ? { namespace: claim.namespace } : claim))
+      return false
     if (owner === this.name || this.#files.has(owner)) return true
     const isFormer = owner !== PIPE && formerOwner.some((one) => namesOwner(one, claim))
     return isFormer || [...this.#folders].some(wasDeleted)
