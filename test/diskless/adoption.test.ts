@@ -70,6 +70,18 @@ test.each(LATER_CHANGES)('An adoption takes the records once you $advice', (late
   }),
 )
 
+test('An adoption names a revocation that the backup lacks', () =>
+  withLine({ configs: TIERED }, async (line, site) => {
+    const backup = await coldCopy(line)
+    const rules = { decoyKey: '', superUsers: [], mechanisms: [] }
+    await line.cluster.running[0]?.broker.member.controller.alterAccess(
+      { action: 'revoke', subject: 'User:ann' },
+      rules,
+    )
+    await replace(line, backup, site)
+    expect(JSON.stringify(await backup.adopt())).toContain('has revoked User:ann')
+  }))
+
 test('An adoption takes an archive in which compaction has removed the last shared record', () => {
   const compacted = { 'cleanup.policy': 'compact', 'segment.ms': '5000' }
   const configs = { ...TIERED, ...compacted, 'max.compaction.lag.ms': '10000' }

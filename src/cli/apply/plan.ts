@@ -123,10 +123,11 @@ export async function makePlan(
     faults.push(faultOf(change, message, field))
   }
   const lockouts = lockedOut(wanted.items, seen.states)
-  // A password goes only if its successor works.
+  // The files' own password goes only if its successor works.
   for (const change of difference.changes.filter(({ keepsAccess }) => keepsAccess)) {
     const lockout = lockouts.find(({ origin }) => origin === change.resource?.origin)
-    if (lockout) fail(change, lockout.message)
+    if (lockout && recorded.some((one) => keyOf(one) === keyOf(change)))
+      fail(change, lockout.message)
   }
   for (const [type, changes] of Map.groupBy(difference.changes, ({ type }) => type))
     await driverOf(cluster, type).check?.({ ...cluster, ...options, fail }, changes)

@@ -93,6 +93,10 @@ class History {
     }
     await this.#byHand(team)
     const line = this.#save(team)
+    // A deleted user's new password is not given up for a certificate that is still refused.
+    const preview = await stage.run(`${line + flags} --dry-run`)
+    for (const admit of preview.err.match(/(?<=: user \S+: .*)user admit \S+/g) ?? [])
+      await stage.ok(admit)
     const expected = this.#teams.flatMap(accessOf).sort()
     if (!isHandover && String(await this.#actual()) !== String(expected))
       expect((await stage.run(`${line.replace('--prune', '--check')}${flags}`)).code).toBe(3)

@@ -360,7 +360,7 @@ test.each([
 
 test("without claims, as after a restore, files undo nobody's limits", async () => {
   await stage.ok('user revoke Certificate:back')
-  await stage.ok('acl grant back --deny --operation read --topic pay')
+  await stage.ok('acl create --deny-principal back --operation read --topic pay')
   save('a.yaml', resource('User', 'back', { authentication: 'certificate', acls: [] }))
   expect(await apply('', 2)).toContain('deny')
   await apply(' --yes')
