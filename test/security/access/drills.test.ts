@@ -25,7 +25,7 @@ test.each([
   ],
   ['revocationDrill', 'cluster/security/credentials', '(rules.keepsAccess === false)', '(false)'],
   ['revocationDrill', 'cluster/security/revocations', '? BARRED', '? REFUSED'],
-  ['revocationDrill', 'cluster/security/revoked', 'subjects.has(manager)', 'false'],
+  ['revocationDrill', 'cluster/security/revoked', 'subjects.has(subject)', 'false'],
   ['policyDrill', 'cluster/security/policies', 'own.version > version', 'own.version >= version'],
   ['policyDrill', 'broker/admin/users', 'demandGuarded(this.#actor)', ''],
 ] as const)('%s finds a bug in %s', async (drill, name, find, replace) => {
