@@ -4,9 +4,18 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { definitionOf } from '../../../infra/codegen/resources.ts'
+import { listObjects } from '../../../infra/operator/cluster/objects.ts'
 import { clusterPass } from '../../../infra/operator/cluster/reconcile.ts'
-import { STRATALOG } from '../../../infra/operator/cluster/spec.ts'
-import { ApiError, jsonOf, Kube, MANAGER, type Settings } from '../../../infra/operator/kube.ts'
+import { STRATALOG, type Stratalog } from '../../../infra/operator/cluster/spec.ts'
+import {
+  ApiError,
+  isOwnedBy,
+  jsonOf,
+  Kube,
+  MANAGER,
+  type Settings,
+} from '../../../infra/operator/kube.ts'
+import { must } from '../../../src/base/assert.ts'
 import { until } from '../cluster/brokers.ts'
 import { send, startControlPlane } from '../helm/control-plane.ts'
 import { succeeds } from '../image/container.ts'
@@ -131,8 +140,13 @@ async function growTemplate(): Promise<void> {
 }
 
 async function inherit(how: string): Promise<void> {
-  await shell(`kubectl delete ${CLUSTER} --cascade=foreground
-    kubectl delete secret --selector owner=helm; kubectl delete pvc --all`)
+  const cluster = must(await kube.get<Stratalog>(STRATALOG, 'stratalog'), 'The cluster exists')
+  await shell(`kubectl delete ${CLUSTER} --cascade=foreground`)
+  // Its objects do not block that deletion, so they can go later.
+  await until('its objects', async () =>
+    [...(await listObjects(context, cluster)).values()].filter((one) => isOwnedBy(one, cluster)),
+  )
+  await shell('kubectl delete secret --selector owner=helm; kubectl delete pvc --all')
   const values = { ...VALUES, secret: 'stratalog-broker', admin: { secret: 'stratalog-admin' } }
   const dropped = { dropped: 'soon' }
   const brokers = {
