@@ -96,7 +96,8 @@ export async function demandClaims(
   if (missing.length === 0) return
   throw new Error(
     `This cluster has run before, and lacks the claims ${missing.join(', ')}. Restore them, or ` +
-      'delete all and raise spec.restore to use the bucket. To start these brokers empty, run ' +
+      'delete its other claims and raise spec.restore, which keeps only what the bucket has. ' +
+      'To start these brokers empty, run ' +
       `'kubectl annotate -n ${kube.namespace} --overwrite stratalog/${name} ${STARTED}=${uid}'`,
   )
 }
