@@ -9,11 +9,12 @@ import {
 import { FOUNDERS, REGROWTH, regrowthOf } from '../../cluster/decide/history.ts'
 import { icebergMark } from '../../cluster/iceberg-rules.ts'
 import { inheritedRetryId } from '../../cluster/links/retries.ts'
-import { Owner, isCopy, roleOf, valueRecord } from '../../cluster/links/state.ts'
+import { Owner, isCopy, linksOf, roleOf, valueRecord } from '../../cluster/links/state.ts'
 import { continued, originsOf } from '../../cluster/links/writers.ts'
 import { POLICY_PROPERTY } from '../../cluster/security/policies.ts'
 import { revokedSubjects } from '../../cluster/security/revoked.ts'
 import { NO_ROLE } from '../../services/links/core/plan.ts'
+import { afterRestore } from '../../services/links/core/status.ts'
 import { icebergPrefix } from '../../tier/keys.ts'
 import { SUCCESSOR_PROPERTY } from '../../cluster/links/successors.ts'
 import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
@@ -117,6 +118,10 @@ export async function writeMetadata(
       writers: { generation: 0, eras },
     }
     records.push(valueRecord(Owner.role + id, 'role', { ...NO_ROLE, ...kept }))
+  }
+  for (const link of linksOf(image).values()) {
+    const kept = afterRestore(link)
+    if (kept !== null) records.push(valueRecord(Owner.links, link.name, kept))
   }
   if ([...image.allTopics()].some(({ id }) => isCopy(roleOf(image, id)))) {
     const next = image.state.nextProducerId + MIRRORED_IDS_SKIPPED

@@ -38,6 +38,8 @@ export interface Link {
   readonly proof?: Proof | undefined
   /** How often the user has accepted another source. Each time voids the earlier proofs. */
   readonly acceptances?: number | undefined
+  /** Set if a restore has kept only the fact that the link has ended. */
+  readonly isRestored?: true
 }
 
 /** The point at which a mirror has left its source. */

@@ -1,7 +1,17 @@
 // A former source that has lost its disk is restored, and then takes its topics back.
 import { expect, test } from 'vitest'
 import { produce, remove } from './actions.ts'
-import { committed, end, link, regions, reverse, stopped } from './regions.ts'
+import {
+  act,
+  addressesOf,
+  committed,
+  end,
+  link,
+  regions,
+  request,
+  reverse,
+  stopped,
+} from './regions.ts'
 
 const settings = { 'store.url': 's3://bucket', 'tier.snapshot.interval.ms': '2000' }
 
@@ -29,5 +39,30 @@ test.for(['kept', 'deleted'])('A reversal knows a restored topic whose heir is %
       for (const region of [east, west])
         expect(await committed(region, 'orders')).toEqual(['0:first', '2000000000:second'])
     }
+  }),
+)
+
+test.for(['promote', 'failover'] as const)('A restore keeps that a link has ended by %s', (how) =>
+  regions({ brokers: 1, settings }, async (east, west) => {
+    await east.client.createTopic('orders')
+    await produce(east, 'orders', ['first'])
+    await link(west, east)
+    const { state, createdMs } = await end(west, how)
+    await west.sleep(15_000)
+    const machine = west.machine(1)
+    machine.wipe()
+    machine.settings['cluster.restore'] = '1'
+    machine.checksBucket = true
+    await machine.start()
+    // Files that still declare the link compare exactly this, and leave it alone.
+    expect(await act(west, 'status')).toMatchObject({ state, createdMs })
+    const options = { from: addressesOf(east) }
+    await expect(act(west, 'create', { options })).rejects.toThrow('delete it')
+    await expect(act(west, 'reverse', { here: addressesOf(west) })).rejects.toThrow('a restore')
+    await expect(act(east, 'reverse', { options: { from: addressesOf(west) } })).rejects.toThrow(
+      'has taken over no topic',
+    )
+    await request(west, { action: 'delete', name: 'dr' })
+    await act(west, 'create', { options })
   }),
 )

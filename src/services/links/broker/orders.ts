@@ -53,6 +53,9 @@ const ADVICE: Readonly<Record<LinkState, string>> = {
   deleted: 'create it again, or fail over to make its mirrors writable',
 }
 
+const AFTER_RESTORE = 'a restore has kept only its name, so delete it and link the clusters anew'
+const adviceFor = (link: Link): string => (link.isRestored ? AFTER_RESTORE : ADVICE[link.state])
+
 /** Dependencies of Orders. */
 export interface OrderDeps extends LinkDeps {
   readonly endings: Endings
@@ -178,9 +181,7 @@ export class Orders {
     }
     const allow = (...states: LinkState[]): void => {
       if (!states.includes(link.state))
-        throw refused(
-          `Cannot ${action} the link ${name}: it is ${link.state}; ${ADVICE[link.state]}`,
-        )
+        throw refused(`Cannot ${action} the link ${name}: it is ${link.state}; ${adviceFor(link)}`)
     }
     const store = async (change: Partial<LinkChange>): Promise<null> => {
       if (!dryRun) await commitAll(this.#deps, { name, revision: link.revision, ...change })
@@ -252,6 +253,7 @@ export class Orders {
         if (link.isReversed && isLive(link.state)) return null
         if (link.state === 'handed-over')
           throw refused('This is the former source: name the new source to reverse from')
+        if (link.isRestored) allow()
         allow('promoted', 'failed-over')
         return this.#passOn(request, link)
     }
@@ -288,7 +290,7 @@ export class Orders {
           ErrorCode.DUPLICATE_RESOURCE,
           isLive(former.state)
             ? `The link ${name} exists: alter or delete it`
-            : `The link ${name} exists, and is ${former.state}; ${ADVICE[former.state]}`,
+            : `The link ${name} exists, and is ${former.state}; ${adviceFor(former)}`,
         )
     }
     if (linksOf(this.#image).size >= LINKS_MAX)

@@ -6,6 +6,7 @@ import type { Moment, Position } from '../ports/source.ts'
 import type { Report } from './cuts.ts'
 import { linkedTopics, type Linked } from './plan.ts'
 import { isHarmless } from './problems.ts'
+import { DEFAULT_OPTIONS } from './requests.ts'
 import { sharedBy } from './sharing.ts'
 
 /** The reports of each topic, by its id and then by partition. */
@@ -48,6 +49,22 @@ export const isLive = (state: LinkState): boolean => isCopying(state) || state =
 /** Whether a link in this state has no work left. */
 export const hasEnded = (state: LinkState): boolean =>
   state === 'promoted' || state === 'failed-over'
+
+/**
+ * Returns the part of a link that a restore keeps. The bucket has no credentials, so a link that
+ * copies must be created again. One that has ended stays so, or `apply` would revive it.
+ */
+export const afterRestore = (link: Link): Link | null =>
+  isLive(link.state)
+    ? null
+    : {
+        ...link,
+        state: link.state === 'promoted' || link.state === 'finishing' ? 'promoted' : 'failed-over',
+        options: DEFAULT_OPTIONS,
+        cutover: null,
+        proof: undefined,
+        isRestored: true,
+      }
 
 /** Lists some names for a sentence. */
 export function listed(names: readonly string[]): string {

@@ -48,7 +48,7 @@ export function handoverOf(
 ): Handover | null {
   const image = member.image()
   const link = linksOf(image).get(name)
-  if (link === undefined || !hasEnded(link.state)) return null
+  if (link === undefined || link.isRestored || !hasEnded(link.state)) return null
   const {
     ownTopics = [],
     ownAcls = [],
