@@ -22,6 +22,7 @@ import type { Manifest } from '../manifest/manifest.ts'
 import { copySegment } from '../mirror/copy-segment.ts'
 import { allEntries } from '../read/locate.ts'
 import { readTrailer } from '../repair/survey.ts'
+import { movedView } from '../store/moved-view.ts'
 import { PartMemory } from '../upload/part-memory.ts'
 import { PartitionArchive } from '../upload/partition-archive.ts'
 
@@ -46,27 +47,6 @@ export const asideKey = (aside: Aside, key: string): string =>
 /** A view of `store` in which the partition's usual keys name the objects of `aside`. */
 export const viewOf = (store: ObjectStore, aside: Aside): ObjectStore =>
   movedView(store, { usual: topicPrefix(aside.topicId), moved: prefixOf(aside) })
-
-/** A view of `store` in which the keys with the usual prefix name objects with the moved one. */
-export function movedView(
-  store: ObjectStore,
-  prefixes: { readonly usual: string; readonly moved: string },
-): ObjectStore {
-  const moved = (key: string): string => key.replace(prefixes.usual, prefixes.moved)
-  return {
-    traits: store.traits,
-    put: (key, body, options) => store.put(moved(key), body, options),
-    get: (key, options) => store.get(moved(key), options),
-    head: (key, call) => store.head(moved(key), call),
-    list: async (options) => {
-      const page = await store.list({ ...options, prefix: moved(options.prefix) })
-      const usual = (key: string): string => key.replace(prefixes.moved, prefixes.usual)
-      return { ...page, objects: page.objects.map((one) => ({ ...one, key: usual(one.key) })) }
-    },
-    delete: (keys, call) => store.delete(keys.map(moved), call),
-    close: () => Promise.resolve(),
-  }
-}
 
 /** Copies the segments of `manifest` from offset `from` on. The head is written last. */
 export async function setAside(

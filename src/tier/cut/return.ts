@@ -7,7 +7,7 @@ import type { ArchivePorts } from '../compacted/download.ts'
 import { isLost, listPast, openPast, type Past, type PastName } from '../compacted/past.ts'
 import { trimmed } from '../manifest/change.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
-import { searchStart } from './cut.ts'
+import { searchStart } from './end-rule.ts'
 import { Shortener, type Cutting, type Shortened } from './shorten.ts'
 
 /** A partition's current archive, and how to end it. */

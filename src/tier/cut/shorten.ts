@@ -20,7 +20,7 @@ import { allEntries, locateOffset, type LoadPage } from '../read/locate.ts'
 import { ObjectFile } from '../read/object-file.ts'
 import { readTrailer, type DecodedTrailer } from '../repair/survey.ts'
 import { SplicedFile } from '../upload/spliced-file.ts'
-import { searchStart, verdictOf, type BatchFacts, type EndRule } from './cut.ts'
+import { searchStart, verdictOf, type BatchFacts, type EndRule } from './end-rule.ts'
 
 /** How to end a partition. */
 export interface Cutting extends EndRule {
