@@ -1,5 +1,5 @@
 // Type-aware lint rules that catch floating promises, unsafe types and missing cases. Prettier
-// handles layout. test/tidy.test.ts checks layers, sizes and banned words.
+// handles layout. test/tidy.test.ts checks layers, cycles and banned words.
 import { defineConfig } from 'eslint/config'
 import tseslint from 'typescript-eslint'
 

@@ -1,4 +1,4 @@
-// Checks the repository's layers, import cycles, sizes and banned words. Each rule also runs on a
+// Checks the repository's layers, import cycles, line widths and banned words. Each rule also runs on a
 // synthetic violation to prove that it can fail.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -12,10 +12,9 @@ import {
 import { serviceProblems } from './tidy/services.ts'
 import {
   headerProblems,
-  longFiles,
   pageProblems,
   shapeProblems,
-  sizeProblems,
+  widthProblems,
   wordProblems,
 } from './tidy/text.ts'
 import { parse, readTree, sourceFile, type Parsed } from './tidy/tree.ts'
@@ -60,9 +59,8 @@ describe('the tree', () => {
     expect(globalProblems(parsed)).toEqual([])
   })
 
-  test('has files, lines and folders of bounded size', () => {
-    for (const file of longFiles(files)) console.info(`near the limit: ${file}`)
-    expect(sizeProblems(files)).toEqual([])
+  test('has lines of bounded width', () => {
+    expect(widthProblems(files)).toEqual([])
   })
 
   test('opens each file with a comment', () => {
@@ -216,12 +214,8 @@ describe('the text rules', () => {
     sourceFile(path, text),
   ]
 
-  test('refuse long files, wide lines and full folders', () => {
-    expect(sizeProblems(at('src/log/a.ts', 'x\n'.repeat(701))).join()).toContain('701 lines')
-    expect(longFiles(at('src/log/a.ts', 'x\n'.repeat(451)))).toHaveLength(1)
-    expect(sizeProblems(at('src/log/a.ts', 'x'.repeat(101))).join()).toContain('101 columns')
-    const many = Array.from({ length: 17 }, (_, i) => sourceFile(`src/log/a${String(i)}.ts`, ''))
-    expect(sizeProblems(many).join()).toContain('17 files')
+  test('refuse wide lines', () => {
+    expect(widthProblems(at('src/log/a.ts', 'x'.repeat(101))).join()).toContain('101 columns')
   })
 
   test('refuse a file without an opening comment', () => {

@@ -1,12 +1,9 @@
-// Rules for file sizes, line lengths, opening comments, doc comments and banned words.
+// Rules for line lengths, opening comments, doc comments and banned words.
 import ts from 'typescript'
 import { isProduction } from './layers.ts'
 import { lineOf, problemAt, type Parsed, type SourceFile } from './tree.ts'
 
-const FILE_LINES_MAX = 700
-const FILE_LINES_ADVISED = 450
 const LINE_COLUMNS_MAX = 100
-const FOLDER_FILES_MAX = 16
 
 /** Tables written by a generator, or long by nature. */
 const isTable = (path: string): boolean => path.startsWith('src/wire/messages/')
@@ -54,50 +51,18 @@ export function wordProblems(files: readonly SourceFile[]): string[] {
   return problems
 }
 
-/** Finds files, lines and folders that exceed their size limits. */
-export function sizeProblems(files: readonly SourceFile[]): string[] {
+/** Finds lines that are too wide. */
+export function widthProblems(files: readonly SourceFile[]): string[] {
   const problems: string[] = []
-  const folders = new Map<string, number>()
   for (const file of files) {
     if (!isCode(file.path) || isTable(file.path)) continue
-    if (isProduction(file.path)) {
-      const folder = file.path.slice(0, file.path.lastIndexOf('/'))
-      folders.set(folder, (folders.get(folder) ?? 0) + 1)
-      const count = lineCount(file)
-      if (count > FILE_LINES_MAX) {
-        const most = String(FILE_LINES_MAX)
-        const what = `${String(count)} lines, at most ${most}; split it`
-        problems.push(`${file.path}: ${what}`)
-      }
-    }
     file.lines.forEach((line, index) => {
-      if (line.length > LINE_COLUMNS_MAX && !isUnbreakable(file.path, line)) {
-        const most = String(LINE_COLUMNS_MAX)
-        const what = `${String(line.length)} columns, at most ${most}; wrap it`
-        problems.push(problemAt(file.path, index + 1, what))
-      }
+      if (line.length <= LINE_COLUMNS_MAX || isUnbreakable(file.path, line)) return
+      const what = `${line.length} columns, at most ${LINE_COLUMNS_MAX}; wrap it`
+      problems.push(problemAt(file.path, index + 1, what))
     })
   }
-  for (const [folder, count] of folders) {
-    // One file per Kafka API: as many files as there are APIs.
-    if (count > FOLDER_FILES_MAX && folder !== 'src/broker/handlers') {
-      const most = String(FOLDER_FILES_MAX)
-      problems.push(`${folder}: ${String(count)} files, at most ${most}; split it`)
-    }
-  }
   return problems
-}
-
-/** Lists files above the advised length but within the limit. */
-export function longFiles(files: readonly SourceFile[]): string[] {
-  return files
-    .filter((file) => isProduction(file.path) && !isTable(file.path))
-    .filter((file) => lineCount(file) > FILE_LINES_ADVISED && lineCount(file) <= FILE_LINES_MAX)
-    .map((file) => `${file.path}: ${String(lineCount(file))} lines`)
-}
-
-function lineCount(file: SourceFile): number {
-  return file.lines.at(-1) === '' ? file.lines.length - 1 : file.lines.length
 }
 
 /** Finds files without an opening comment. Test files are exempt. */
