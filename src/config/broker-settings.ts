@@ -9,7 +9,7 @@ import { GROUP_DEFAULTS } from './resources/group-settings.ts'
 import { LISTENER_PREFIX } from './security/table.ts'
 import { SECURITY_TABLES } from './security/tables.ts'
 import { INT_MAX, listItems, ROWS, type Setting } from './setting.ts'
-import { DISKLESS_SETTINGS } from './resources/diskless.ts'
+import { DISKLESS_SETTINGS } from '../services/diskless/settings.ts'
 
 const { boolean, string, int, long, list } = ROWS
 

@@ -6,7 +6,7 @@ import { QUEUE_SETTINGS } from '../services/queues/settings.ts'
 import { SCHEMA_SETTINGS } from '../services/schemas/settings.ts'
 import { TABLE_SETTINGS } from '../services/tables/settings.ts'
 import { INT_MAX, LONG_MAX, listItems, ROWS, rowsOf, type Setting } from './setting.ts'
-import { STORAGE_MODE } from './resources/diskless.ts'
+import { STORAGE_MODE } from '../services/diskless/settings.ts'
 
 const { boolean, string, int, long, list } = ROWS
 const double = rowsOf('double')

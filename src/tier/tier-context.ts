@@ -12,7 +12,7 @@ import type { PartMemory } from './upload/part-memory.ts'
 import type { PageCache } from './read/page-cache.ts'
 import type { StoreHealth } from './store/failover.ts'
 import type { WritePermit } from './store/write-permit.ts'
-import type { PackSource } from './diskless/pack.ts'
+import type { PackSource } from '../services/diskless/core/pack.ts'
 
 /** One of the stores of a broker. */
 export interface TierStore {

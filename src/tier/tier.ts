@@ -35,7 +35,7 @@ import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
 import { readHead } from './manifest/head.ts'
 import type { ArchiveOwner } from './upload/partition-archive.ts'
-import { NO_PACKS, type PackSource } from './diskless/pack.ts'
+import { NO_PACKS, type PackSource } from '../services/diskless/core/pack.ts'
 import { Roller } from './upload/roller.ts'
 
 /** Dependencies of Tier. */

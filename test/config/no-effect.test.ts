@@ -10,7 +10,7 @@ import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings
 import { brokerValues } from '../../src/config/broker-values.ts'
 import { environmentName, loadSettings } from '../../src/config/load.ts'
 import { storedNoEffectWarnings } from '../../src/config/no-effect.ts'
-import { DISKLESS_SETTINGS, STORAGE_MODE } from '../../src/config/resources/diskless.ts'
+import { DISKLESS_SETTINGS, STORAGE_MODE } from '../../src/services/diskless/settings.ts'
 import { GROUP_SETTINGS, groupSetting } from '../../src/config/resources/group-settings.ts'
 import { groupValues } from '../../src/config/resources/group-values.ts'
 import { SECURITY_TABLES } from '../../src/config/security/tables.ts'

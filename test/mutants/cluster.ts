@@ -292,42 +292,47 @@ const TRANSACTIONS = {
 const DISKLESS = {
   'packs-in-order-of-arrival': bug(
     'diskless-uploads',
-    'broker/diskless/packer',
+    'services/diskless/broker/packer',
     'const waiting = ',
     'this.#sent.get(lane)?.sort((a, b) => +b.isStored - +a.isStored); const waiting = ',
   ),
   'placeholder-before-upload': bug(
     'diskless-uploads',
-    'broker/diskless/packer',
+    'services/diskless/broker/packer',
     'await sending',
     'sending.catch(() => null)',
   ),
   'routes-unordered': bug(
     'diskless-failover',
-    'broker/diskless/service',
+    'services/diskless/broker/service',
     'isIdempotent(write.batchView)',
     'true',
   ),
-  'old-era-unfenced': bug('diskless-uploads', 'broker/diskless/service', 'isKept && '),
+  'old-era-unfenced': bug('diskless-uploads', 'services/diskless/broker/service', 'isKept && '),
   'floor-one-era-high': bug(
     'diskless-failover',
-    'tier/diskless/eras',
+    'services/diskless/core/eras',
     '{ era: oldest, holder }',
     '{ era: oldest + 1, holder }',
   ),
   'floor-ignores-segments': bug(
     'diskless-failover',
-    'tier/diskless/eras',
+    'services/diskless/core/eras',
     'end > doneEnd',
     'false',
   ),
   'floor-ignores-missing-report': bug(
     'diskless-failover',
-    'tier/diskless/eras',
+    'services/diskless/core/eras',
     'need.oldestEra : 0',
     'need.oldestEra : Infinity',
   ),
-  'floor-ignores-archive': bug('diskless-failover', 'tier/diskless/eras', 'end > doneEnd', 'true'),
+  'floor-ignores-archive': bug(
+    'diskless-failover',
+    'services/diskless/core/eras',
+    'end > doneEnd',
+    'true',
+  ),
 }
 
 /** The mutants by name. */

@@ -84,25 +84,25 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'client-forgets-receipts': bug('The client waits for one', 'client/intake-order', ' + EARLIER'),
   'pack-overtakes-failed-one': bug(
     'A failed upload fails',
-    'broker/diskless/packer',
+    'services/diskless/broker/packer',
     'this.#failFrom(entries, storeError(asError(error).message))',
     `for (const { outcome } of entries) outcome.reject(storeError('failed'))
     return this.#finish(entries, Promise.resolve())`,
   ),
   'new-route-does-not-wait': bug(
     'Producers keep their order',
-    'broker/diskless/clients/route-order',
+    'services/diskless/broker/clients/route-order',
     'if (hasWaited) this.#wait',
     'if (false) this.#wait',
   ),
   'overtaken-batch-appended': bug(
     'A batch that its successor has stopped',
-    'broker/diskless/clients/route-order',
+    'services/diskless/broker/clients/route-order',
     'if (batch.isOvertaken) return rerouted()',
   ),
   'old-route-unfenced': bug(
     'A paused leader does not append',
-    'broker/diskless/relay',
+    'services/diskless/broker/relay',
     'entry.ticket !== undefined',
     'false',
   ),
@@ -126,12 +126,12 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'bucketless-returns-at-once': bug(
     'A broker without its bucket',
-    'broker/diskless/clients/outage',
+    'services/diskless/broker/clients/outage',
     ' || nowMs - this.#failedMs < this.#recoveryMs',
   ),
   'mark-without-witness': bug(
     'No leader moves',
-    'broker/diskless/clients/bucket-access',
+    'services/diskless/broker/clients/bucket-access',
     'response?.isReached === true',
     'true',
   ),
@@ -143,7 +143,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'predecessor-unasked': bug(
     'A first batch keeps its place',
-    'broker/diskless/predecessors',
+    'services/diskless/broker/predecessors',
     'response?.isFound !== false',
     'false',
   ),
@@ -160,7 +160,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'unshared-log-start-frees-packs': bug(
     'Packs outlast a log start',
-    'broker/diskless/collection/collector',
+    'services/diskless/broker/collection/collector',
     '!leader.isLogStartHeld',
     'false',
   ),
@@ -172,7 +172,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'lost-pack-is-discarded': bug(
     'A new leader never skips',
-    'broker/diskless/revival',
+    'services/diskless/broker/revival',
     'floorIn(broker.member.image())',
     'Infinity',
   ),

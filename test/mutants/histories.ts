@@ -8,7 +8,7 @@ const edit = (file: string, find: string, replace: string): Edit => ({
   replace,
 })
 
-const SWEEPER = 'broker/diskless/collection/sweeper'
+const SWEEPER = 'services/diskless/broker/collection/sweeper'
 
 /** The mutants by name. */
 export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
@@ -27,15 +27,19 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
     edit('broker/history/history', 'if (!hasStopped && !this.#isAdmitted)', 'if (false)'),
   ],
   'history-trusts-restart': [
-    edit('broker/diskless/forks', 'if (!this.#isUnproven) return', 'return'),
+    edit('services/diskless/broker/forks', 'if (!this.#isUnproven) return', 'return'),
   ],
   'history-without-coverage': [edit(SWEEPER, 'size === coverage.sizeOf(key)', 'true')],
   'history-trusts-any-order': [
-    edit('tier/diskless/proof', 'last !== undefined && epochs.length > 0', 'false'),
+    edit('services/diskless/core/proof', 'last !== undefined && epochs.length > 0', 'false'),
   ],
   'history-trusts-one-clock': [edit(SWEEPER, 'if (!objects.some(isExpired)) return', 'return')],
   'history-forgets-tail': [
-    edit('broker/diskless/forks', 'manifest !== head && supersedes', 'false && supersedes'),
+    edit(
+      'services/diskless/broker/forks',
+      'manifest !== head && supersedes',
+      'false && supersedes',
+    ),
   ],
   'history-adopts-blindly': [edit('broker/history/adoption', 'isProven ||', 'true ||')],
   'history-adopts-without-fork': [

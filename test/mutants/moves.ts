@@ -8,9 +8,12 @@ const bug = (file: string, find: string, replace = ''): Mutant => [
 
 /** The mutants by name. */
 export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
-  'copy-skips-unordered-packs': bug('tier/diskless/copy-tails', 'await copyPacks(unordered)'),
+  'copy-skips-unordered-packs': bug(
+    'services/diskless/core/copy-tails',
+    'await copyPacks(unordered)',
+  ),
   'order-only-in-listed-stores': bug(
-    'broker/diskless/order-writer',
+    'services/diskless/broker/order-writer',
     'if ((primaryOf(tier) ?? this.bucket.name) === this.bucket.name) return true',
   ),
   'restore-keeps-ack-stores': bug(

@@ -53,13 +53,13 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   ],
   'restore-ends-at-damage': [
     edit(
-      'tier/diskless/tails',
+      'services/diskless/core/tails',
       'const expanded = await',
       'if (losses.length > 0) break\nconst expanded = await',
     ),
   ],
   'restore-hides-lost-pack': [
-    edit('tier/diskless/tails', 'const loss of expanded.losses', 'const loss of []'),
+    edit('services/diskless/core/tails', 'const loss of expanded.losses', 'const loss of []'),
   ],
   'restore-groups-ahead': [edit('broker/tier/restore-plan', 'cut && hasTransactions ?', 'cut ?')],
 }

@@ -11,7 +11,7 @@ import { replicationMetrics } from '../../src/replication/metrics.ts'
 import { Replica } from '../../src/replication/replica.ts'
 import { Links } from '../../src/replication/transport/links.ts'
 import { Pacing } from '../../src/replication/transport/pacing.ts'
-import { NO_PACKS } from '../../src/tier/diskless/pack.ts'
+import { NO_PACKS } from '../../src/services/diskless/core/pack.ts'
 import { tools } from '../record/support.ts'
 
 const telemetry = createTelemetry({ level: 'silent', processMetrics: false })

@@ -1,7 +1,7 @@
 // The archive keeps to `tier.upload.max.lag.ms`.
 import { expect, test } from 'vitest'
 import { kindOf } from '../../src/tier/kinds.ts'
-import { TIERED, withLine } from '../diskless/lines.ts'
+import { TIERED, withLine } from '../services/diskless/lines.ts'
 
 test('A record is archived in time although the clock has gone back', () =>
   withLine({ configs: TIERED }, async (line, { cluster }) => {

@@ -1,4 +1,4 @@
-// The side of diskless topics that the request paths see. broker/diskless/ implements it, and loads
+// The side of diskless topics that the request paths see. services/diskless/broker/ implements it, and loads
 // with a cluster's first such topic.
 import { KafkaError } from '../../base/errors.ts'
 import type { PartitionImage, TopicImage } from '../../cluster/image.ts'

@@ -4,7 +4,7 @@
 // Placeholders outlast a change back to `disk`, and only the archive frees their packs. Such a
 // topic therefore gets a mark. It stays tiered, and is never compacted.
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { Doubt } from '../../tier/diskless/proof.ts'
+import type { Doubt } from '../../services/diskless/core/proof.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
@@ -20,7 +20,7 @@ export const ERA_PROPERTY = 'diskless.era'
 /** The property with the era below which the collector may have deleted packs. It only rises. */
 export const FLOOR_PROPERTY = 'diskless.floor'
 
-/** The property with the eras that another history may have used. See tier/diskless/proof.ts. */
+/** The property with the eras that another history may have used. See services/diskless/core/proof.ts. */
 export const DOUBTS_PROPERTY = 'diskless.doubts'
 /** Ids share 256 of these properties, so the metadata stays bounded and may forget a deletion. */
 const DELETED = 'diskless.deleted.'

@@ -51,7 +51,7 @@ const CONCURRENCY = 4
 /** Maximum number of segments per step. */
 const SEGMENTS_PER_STEP = 16
 
-const expansion = lazy(() => import('../diskless/expanded-file.ts'))
+const expansion = lazy(() => import('../../services/diskless/core/expanded-file.ts'))
 
 type Use<T> = (object: SegmentObject) => Promise<T>
 

@@ -3,7 +3,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { isBucketless } from '../../../src/cluster/decide/bucketless.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
-import { PROMPT, packsOf, withSite, zoneOf, type Site } from '../../diskless/support.ts'
+import { PROMPT, packsOf, withSite, zoneOf, type Site } from '../../services/diskless/support.ts'
 import { succeeded, type SimClient } from '../client.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'

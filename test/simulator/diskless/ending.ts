@@ -2,7 +2,7 @@
 // stay.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api } from '../../broker/requests.ts'
-import { PROMPT } from '../../diskless/support.ts'
+import { PROMPT } from '../../services/diskless/support.ts'
 import { readBucket } from '../checks/bucket.ts'
 import { eventually } from '../checks/liveness.ts'
 import { succeeded } from '../client.ts'

@@ -4,8 +4,15 @@ import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { ORDER_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
-import { PROMPT, packsOf, restart, sequenced, valuesOf, withSite } from '../../diskless/support.ts'
-import { clientNear, disturbNext, type Site } from '../../diskless/support.ts'
+import {
+  PROMPT,
+  packsOf,
+  restart,
+  sequenced,
+  valuesOf,
+  withSite,
+} from '../../services/diskless/support.ts'
+import { clientNear, disturbNext, type Site } from '../../services/diskless/support.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { RETRIABLE, succeeded } from '../client.ts'
 import { alter, type Scenarios } from '../directed/support.ts'

@@ -17,7 +17,7 @@ import { readMark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
 import { listAsides, viewOf } from '../../../tier/cut/aside.ts'
 import { copyMoments } from '../../../tier/cut/moments.ts'
-import { copyTails } from '../../../tier/diskless/copy-tails.ts'
+import { copyTails } from '../../../services/diskless/core/copy-tails.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'
 import { RECEIPTS_PREFIX, REJECTED_PREFIX } from '../../../tier/intake/intake-keys.ts'
 import {

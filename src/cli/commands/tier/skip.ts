@@ -35,7 +35,7 @@ import {
   type OpenTools,
   type StoreFlags,
 } from './archives.ts'
-import { lostInPacks, skipInPacks } from './lost-packs.ts'
+import { lostInPacks, skipInPacks } from '../../../services/diskless/commands/lost-packs.ts'
 
 interface SkipFlags extends StoreFlags, ClientFlags {
   readonly partition: string

@@ -1,0 +1,154 @@
+// Keeps the records of a client that names its zone within that zone. Metadata gives it a broker
+// there, the stand-in, as the leader of each diskless partition. A stand-in uploads its batches,
+// serves fetches from its own replica, and passes queries for offsets on to the leader.
+//
+// Some requests need the leader itself, such as those of queues, and a stand-in may have no
+// replica or be cut off. All brokers then give that client the real leaders for a while.
+import { Cache } from '../../../base/collections/cache.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import type { PartitionImage, TopicImage } from '../../../cluster/image.ts'
+import type { PartitionIdentity } from '../../../log/store/log-host.ts'
+import { UNCOMMITTED } from '../../../ports/upstream.ts'
+import type {
+  Client,
+  OffsetAnswer,
+  OffsetQuery,
+  ZoneRoutes,
+} from '../../../broker/append/diskless-port.ts'
+import type { Shared } from '../../../broker/assembly/declaration.ts'
+import { atBroker, serveMethod } from '../../../broker/cluster-log/serve-method.ts'
+import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
+import { answerQuery, unanswered } from '../../../broker/partitions/offset-queries.ts'
+import { standInOf } from '../../../broker/partitions/topic-rules.ts'
+import { ASK_OFFSET, ROUTE_DIRECTLY } from './methods.ts'
+
+/** Our hint, and those of WarpStream, AutoMQ and Inkless. */
+const HINT = /(?:stratalog|ws|warpstream|automq|diskless)_az=(.*)/s
+const DIRECT_MS = 600_000
+/** A stand-in gives up on a client that it has failed for this long. A failover is shorter. */
+const TROUBLE_MS = 15_000
+/** Failures further apart than this are separate troubles. */
+const TROUBLE_GAP_MS = 15_000
+const QUERY_MS = 10_000
+const CLIENTS_MAX = 10_000
+const CLIENT_KEY_LENGTH_MAX = 1024
+
+/**
+ * The longest of `zones` that a client id names. Libraries append `|…` or `-producer` to the id.
+ */
+export function hintedZone(clientId: string, zones: () => readonly string[]): string | null {
+  const rest = HINT.exec(clientId)?.[1]
+  if (rest === undefined) return null
+  const isNamed = (zone: string): boolean =>
+    rest.startsWith(zone) && !/[a-z\d]/i.test(rest.charAt(zone.length))
+  return zones().filter(isNamed).sort().at(-1) ?? null
+}
+
+/** One user cannot change the route of another. */
+const keyOf = ({ identity, clientId }: Client): string =>
+  `${identity.principal} ${clientId}`.substring(0, CLIENT_KEY_LENGTH_MAX)
+
+/** The routes of one broker. */
+export class Zones implements ZoneRoutes {
+  readonly #broker: Shared
+  /** Until when each client gets the real leaders. */
+  readonly #direct = new Cache<string, number>({ entriesMax: CLIENTS_MAX })
+  readonly #troubles = new Cache<string, { sinceMs: number; lastMs: number }>({
+    entriesMax: CLIENTS_MAX,
+  })
+  readonly #routeDirectly
+
+  constructor(broker: Shared) {
+    const { member, partitions, ports } = broker
+    this.#broker = broker
+    this.#routeDirectly = serveMethod(broker, ROUTE_DIRECTLY, async ({ client, others }) => {
+      this.#direct.set(client, ports.clock.monotonicMs() + DIRECT_MS)
+      await this.#tell(others, client)
+      return {}
+    })
+    member.peers.handle(ASK_OFFSET, (query) => answerQuery(leaderLookup(partitions), query))
+  }
+
+  hintOf({ clientId }: Client): string | null {
+    const { member } = this.#broker
+    return hintedZone(clientId, () =>
+      member
+        .image()
+        .brokers()
+        .flatMap(({ rack }) => rack || []),
+    )
+  }
+
+  zoneOf(client: Client): string | null {
+    const zone = this.hintOf(client)
+    const untilMs = zone === null ? undefined : this.#direct.get(keyOf(client))
+    return (untilMs ?? -Infinity) > this.#broker.ports.clock.monotonicMs() ? null : zone
+  }
+
+  covers(topic: TopicImage | undefined): boolean {
+    return topic !== undefined && this.#broker.partitions.byId(topic.id)?.storage === 'bucket'
+  }
+
+  standIn(zone: string, partition: PartitionImage, canReach: (id: number) => boolean): number {
+    return standInOf(this.#broker.member.image(), zone, partition, canReach)
+  }
+
+  cannotServe(client: Client, isLasting: boolean, connection = -1): void {
+    const { ports, supervisor } = this.#broker
+    if (this.hintOf(client) === null) return
+    const key = keyOf(client)
+    const lastMs = ports.clock.monotonicMs()
+    const known = this.#troubles.get(`${connection} ${key}`)
+    const isNew = known === undefined || lastMs - known.lastMs > TROUBLE_GAP_MS
+    const sinceMs = isNew ? lastMs : known.sinceMs
+    const isDue = lastMs - sinceMs >= TROUBLE_MS || (isLasting && this.zoneOf(client) !== null)
+    // A broker may miss the call or restart, so it is repeated while the trouble lasts.
+    this.#troubles.set(`${connection} ${key}`, { sinceMs: isDue ? lastMs : sinceMs, lastMs })
+    if (isDue) supervisor.watch('route a client', this.#announce(key))
+  }
+
+  /** A broker that this one cannot reach would go on naming it, so a third one tells it. */
+  async #announce(client: string): Promise<void> {
+    const { member } = this.#broker
+    const { selfId } = member.peers
+    const live = member.image().liveBrokers()
+    const ids = live.map(({ id }) => id).filter((id) => id !== selfId)
+    const others = await this.#tell([selfId, ...ids], client)
+    const third = ids.find((id) => !others.includes(id))
+    if (others.length > 0 && third !== undefined)
+      await this.#routeDirectly(third, { client, others })
+  }
+
+  /** Returns the brokers that did not respond. */
+  async #tell(ids: readonly number[], client: string): Promise<number[]> {
+    const calls = ids.map((id) => this.#routeDirectly(id, { client, others: [] }))
+    const responses = await Promise.all(calls)
+    return ids.filter((_, i) => responses[i] === null)
+  }
+
+  ask(client: Client, query: OffsetQuery): Promise<OffsetAnswer> | null {
+    const { member, ports } = this.#broker
+    const { peers } = member
+    const topic = member.image().topicByName(query.topic)
+    const leader = topic?.partitions.get(query.index)?.leader ?? peers.selfId
+    if (leader === peers.selfId || !this.covers(topic) || this.hintOf(client) === null) return null
+    const asking = atBroker({ peers, clock: ports.clock }, leader, ASK_OFFSET, query, QUERY_MS)
+    return asking.then((answer) => {
+      if (answer === null) this.cannotServe(client, false)
+      return answer ?? unanswered(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    })
+  }
+
+  async isBeyondEnd({ topicId, index }: PartitionIdentity, at: number): Promise<boolean> {
+    const { log } = this.#broker
+    try {
+      // The client may have its offset from a leader that this broker does not know yet.
+      await log.fresh.catchUp()
+      return at > (await log.bounds({ topicId, partition: index }, UNCOMMITTED)).end
+    } catch (error) {
+      if (error instanceof OperatingError || error instanceof KafkaError) return false
+      throw error
+    }
+  }
+}

@@ -1,0 +1,48 @@
+// Client libraries that need special treatment, and clients that share a pack.
+import { expect, test } from 'vitest'
+import { Api } from '../../broker/requests.ts'
+import { clientNear, valuesOf, withSite } from './support.ts'
+
+const LEADER = 1
+const STAND_IN = 2
+
+test('a client that follows only a new leader epoch gets no stand-in (librdkafka 4901)', () =>
+  withSite({}, async (site) => {
+    const near = clientNear(site, STAND_IN)
+    for (const [clientSoftwareName, clientSoftwareVersion, wanted] of [
+      ['librdkafka', '2.3.0', STAND_IN],
+      ['librdkafka', '2.4.0', LEADER],
+      ['librdkafka', '2.8.0', STAND_IN],
+      ['librdkafka', '2.40.0', STAND_IN],
+      ['apache-kafka-java', '2.5.1', STAND_IN],
+      ['confluent-kafka-python', '2.6.1-rdkafka-2.8.0', STAND_IN],
+      ['confluent-kafka-python', '2.5.3-rdkafka-2.5.3', LEADER],
+      ['confluent-kafka-go', '2.6.1', LEADER],
+    ] as const) {
+      const software = { clientSoftwareName, clientSoftwareVersion }
+      for (const id of [1, 2, 3]) await near.call(id, Api.apiVersions, 3, software)
+      expect(await near.leaderOf(site.topic), JSON.stringify(software)).toBe(wanted)
+    }
+    expect(site.cluster.logged('a zone hint is ignored')).not.toEqual([])
+    await near.produce(site.topic, ['a'])
+    expect(await valuesOf({ ...site, client: near })).toEqual(['a'])
+  }))
+
+test('a partition without a quorum delays no producer of another one in the same pack', () => {
+  const replicas = [
+    [1, 2, 3],
+    [1, 4, 5],
+  ]
+  return withSite({ brokers: 5, replicas }, async ({ cluster, client, topic }) => {
+    const other = cluster.newClient('other')
+    for (const partition of [0, 1]) await other.produce(topic, ['a'], partition)
+    for (const id of [4, 5]) cluster.network.cut(cluster.machine(1).host, cluster.machine(id).host)
+    // This upload makes the next two batches wait for one pack.
+    await other.produceTo(2, topic, ['b'])
+    const startedMs = cluster.nowMs
+    const stuck = other.produceTo(2, topic, ['c'], { partition: 1 }).catch(String)
+    expect((await client.produceTo(2, topic, ['c'])).errorCode).toBe(0)
+    expect(cluster.nowMs - startedMs).toBeLessThan(1000)
+    await stuck
+  })
+})

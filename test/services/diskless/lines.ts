@@ -1,0 +1,24 @@
+// A site whose cluster is the first of several histories.
+import { Line } from '../../simulator/histories/line.ts'
+import { PROMPT, withSite, type Site, type SiteOptions } from './support.ts'
+
+/** The settings of a tiered topic that is not diskless. */
+export const TIERED = { ...PROMPT, 'storage.mode': 'disk', 'remote.storage.enable': 'true' }
+
+const QUICK = { 'diskless.collect.interval.ms': '1000' }
+
+/** Runs a story, by default on a single broker. */
+export const withLine = (options: SiteOptions, story: (line: Line, site: Site) => Promise<void>) =>
+  withSite(
+    { brokers: 1, replicas: 1, ...options, settings: { ...QUICK, ...options.settings } },
+    (site) =>
+      story(new Line(site.cluster, { topics: [site.topic], kept: new Set(), count: 0 }), site),
+  )
+
+/** Stops the original for a copy of its disks, and starts it again. */
+export async function coldCopy(line: Line): Promise<Line> {
+  await line.stop()
+  const copy = line.fork()
+  await line.start()
+  return copy
+}
