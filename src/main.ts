@@ -27,7 +27,7 @@ import { preparesFounding } from './broker/member-options.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
 import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
-import type { Restored, RestoreTarget } from './broker/tier/restore.ts'
+import type { Restored, RestoreTarget } from './services/restore/broker/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
 import {
@@ -227,7 +227,7 @@ async function assemble(
     onFailure: (error) => failure.resolve(error),
   }
   if (preparesFounding(values) && (isNew || values.restoreNumber > 0)) {
-    const { prepareFounding } = await import('./broker/history/founding.ts')
+    const { prepareFounding } = await import('./services/restore/broker/founding.ts')
     const [main] = await openStores({ ...values, mirrors: [] }, options, new StoreThread())
     const raw = must(main, 'The main store is first').store
     const store = encryptedStore(raw, keyring, { encrypts, clock: ports.clock })
@@ -518,13 +518,13 @@ async function openStores(
   return stores
 }
 
-/** Builds a broker's data directory from a bucket. See broker/tier/restore.ts. */
+/** Builds a broker's data directory from a bucket. See services/restore/broker/restore.ts. */
 export async function restoreInto(
   store: ObjectStore,
   options: RestoreTarget,
   onWarning: (message: string) => void,
 ): Promise<Restored> {
-  const { restoreCluster } = await import('./broker/tier/restore.ts')
+  const { restoreCluster } = await import('./services/restore/broker/restore.ts')
   const disk =
     options.isDryRun === true
       ? (await import('./platform/memory-disk.ts')).createMemoryDisk(1)

@@ -1,6 +1,6 @@
 // The interfaces through which commands use the rest of the program. wiring.ts implements them, and
 // tests supply fakes. A command whose service is absent is omitted from the help.
-import type { Restored, RestoreTarget } from '../broker/tier/restore.ts'
+import type { Restored, RestoreTarget } from '../services/restore/broker/restore.ts'
 import type { ExplainedSetting } from '../config/explain.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'

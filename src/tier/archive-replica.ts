@@ -19,7 +19,7 @@ import { GarbageQueue } from './upload/garbage.ts'
 import { readHead } from './manifest/head.ts'
 import { PartitionArchive, missesRewind, type ArchiveOwner } from './upload/partition-archive.ts'
 
-const rewinding = lazy(() => import('./cut/rewind.ts'))
+const rewinding = lazy(() => import('./rewind/rewind.ts'))
 
 /** Age at which an incomplete multipart upload is aborted. Far above any plausible clock skew. */
 const UPLOAD_MS_MAX = 2 * 86_400_000

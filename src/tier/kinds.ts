@@ -5,7 +5,7 @@
 //
 //   verification   cli/commands/tier/verify.ts       deletion of a topic   bucket/removed-topics.ts
 //   copying        cli/commands/tier/mirror.ts       encryption and keys   encryption/coverage.ts
-//   restoring      broker/tier/restore-objects.ts    cost                  cost/traffic.ts
+//   restoring      services/restore/broker/objects.ts    cost                  cost/traffic.ts
 import { INTAKE_PREFIX, RECEIPTS_PREFIX, REJECTED_PREFIX } from './intake/intake-keys.ts'
 import * as keys from './keys.ts'
 

@@ -99,7 +99,7 @@ const PAGES_BYTES_MAX: number = 16 * MiB
 const READERS_WAITING_MAX = 10_000
 const UPLOADS_WAITING_MAX = 100_000
 
-const rewinding = lazy(() => import('./cut/rewind.ts'))
+const rewinding = lazy(() => import('./rewind/rewind.ts'))
 
 // The shared arena must hold both the reads in flight and the read-ahead.
 const readMemory = (bytesMax: number, shared: boolean): ObjectMemory =>

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { FormatError } from '../../src/base/errors.ts'
-import { restoreCluster } from '../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
 import {
   SECURITY_FEATURE,
   featureFault,

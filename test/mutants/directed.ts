@@ -45,7 +45,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   },
   'restore-forgets-retry-id': bug(
     'A retry after restores',
-    'broker/tier/restore-metadata',
+    'services/restore/broker/metadata',
     'inheritedRetryId(roleOf(image, old)) ?? old',
     'old',
   ),

@@ -17,12 +17,12 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
     'if ((primaryOf(tier) ?? this.bucket.name) === this.bucket.name) return true',
   ),
   'restore-keeps-ack-stores': bug(
-    'broker/tier/restore-metadata',
+    'services/restore/broker/metadata',
     "name === 'tier.ack.stores'",
     'false',
   ),
   'restore-keeps-store-names': bug(
-    'broker/tier/restore-metadata',
+    'services/restore/broker/metadata',
     "name === 'tier.stores'",
     'false',
   ),

@@ -11,13 +11,21 @@ const edit = (file: string, find: string, replace: string): Edit => ({
 /** The restore mutants by name. */
 export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   'restore-to-own-ends': [
-    edit('broker/tier/restore-plan', 'cut === null ? Infinity : (position?.end ?? 0)', 'Infinity'),
+    edit(
+      'services/restore/broker/plan',
+      'cut === null ? Infinity : (position?.end ?? 0)',
+      'Infinity',
+    ),
   ],
   'restore-newest-groups': [
-    edit('broker/tier/restore-plan', 'cut && hasTransactions ?', 'true ? null : true ?'),
+    edit('services/restore/broker/plan', 'cut && hasTransactions ?', 'true ? null : true ?'),
   ],
   'restore-newest-queues': [
-    edit('broker/tier/restore-plan', 'queueStates(sources, safe)', 'queueStates(sources, null)'),
+    edit(
+      'services/restore/broker/plan',
+      'queueStates(sources, safe)',
+      'queueStates(sources, null)',
+    ),
   ],
   'restore-without-hold': [
     edit(
@@ -27,17 +35,27 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
     ),
   ],
   'restore-without-gap': [
-    edit('broker/tier/restore', 'await beginEmpty(ports, { topicId, index }, gaps)', '0'),
+    edit(
+      'services/restore/broker/restore',
+      'await beginEmpty(ports, { topicId, index }, gaps)',
+      '0',
+    ),
   ],
-  'restore-after-compaction': [edit('broker/moments/participant', 'limitOf(log)', 'Infinity')],
+  'restore-after-compaction': [
+    edit('services/restore/broker/moments/participant', 'limitOf(log)', 'Infinity'),
+  ],
   'restore-without-retries': [edit('tier/store/layers', 'attemptsMax: 8', 'attemptsMax: 1')],
-  'restore-cuts-twice': [edit('tier/bucket/restore-partition', 'if (noted)', 'if (false)')],
+  'restore-cuts-twice': [edit('services/restore/core/partition', 'if (noted)', 'if (false)')],
   'restore-takes-over-twice': [edit('tier/bucket/claim', 'before.life === life', 'false')],
   'restore-keeps-stale-files': [
-    edit('broker/tier/restore', "name === 'topics/' || names.includes(name)", 'true'),
+    edit('services/restore/broker/restore', "name === 'topics/' || names.includes(name)", 'true'),
   ],
   'restore-decides-again': [
-    edit('broker/tier/restore', 'entry !== null && hasTakenOver(entry, owner, request)', 'false'),
+    edit(
+      'services/restore/broker/restore',
+      'entry !== null && hasTakenOver(entry, owner, request)',
+      'false',
+    ),
   ],
   'listing-ends-at-empty-page': [
     edit(
@@ -46,10 +64,12 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
       'page.next !== null && page.objects.length > 0',
     ),
   ],
-  'restore-trusts-listing': [edit('tier/cut/moments', 'listed.sort(', 'listed.toSorted(')],
-  'restore-trusts-clock': [edit('tier/cut/moments', 'checkedTimes(listed)', '[]')],
+  'restore-trusts-listing': [
+    edit('services/restore/core/moments', 'listed.sort(', 'listed.toSorted('),
+  ],
+  'restore-trusts-clock': [edit('services/restore/core/moments', 'checkedTimes(listed)', '[]')],
   'restore-ends-at-late-event': [
-    edit('tier/cut/shorten', "verdict === 'out'", "verdict !== 'kept'"),
+    edit('tier/rewind/shorten', "verdict === 'out'", "verdict !== 'kept'"),
   ],
   'restore-ends-at-damage': [
     edit(
@@ -61,5 +81,7 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   'restore-hides-lost-pack': [
     edit('services/diskless/core/tails', 'const loss of expanded.losses', 'const loss of []'),
   ],
-  'restore-groups-ahead': [edit('broker/tier/restore-plan', 'cut && hasTransactions ?', 'cut ?')],
+  'restore-groups-ahead': [
+    edit('services/restore/broker/plan', 'cut && hasTransactions ?', 'cut ?'),
+  ],
 }

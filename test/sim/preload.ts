@@ -2,7 +2,7 @@
 // would change the order of simulated events.
 import '../../edge/gateway.ts'
 import '../../src/broker/broker.ts'
-import '../../src/broker/history/founding.ts'
+import '../../src/services/restore/broker/founding.ts'
 import { loadAll } from '../../src/flow/lazy.ts'
 
 await loadAll()

@@ -1,6 +1,6 @@
 // Restores a simulated machine from a bucket.
-import type { RestoreOptions } from '../../src/broker/tier/restore-plan.ts'
-import { restoreCluster } from '../../src/broker/tier/restore.ts'
+import type { RestoreOptions } from '../../src/services/restore/broker/plan.ts'
+import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { simCrypto } from '../sim/crypto.ts'

@@ -1,7 +1,7 @@
 // Tests the bucket work of three simulated brokers: archives, snapshots, the intake and restores.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
-import { restoreCluster } from '../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import { decodeRecord } from '../../src/services/groups/core/records.ts'

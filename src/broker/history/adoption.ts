@@ -33,7 +33,7 @@ import { PageCache } from '../../tier/read/page-cache.ts'
 import type { ArchiveView } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
 import { atBroker } from '../cluster-log/serve-method.ts'
-import { keyOf } from '../moments/context.ts'
+import { keyOf } from '../../services/restore/broker/moments/context.ts'
 import { COMPARE_WITH_BUCKET, type Comparison } from './adoption-method.ts'
 import { noteAhead } from './history.ts'
 

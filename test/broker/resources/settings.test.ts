@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'

@@ -1,6 +1,6 @@
 // A gateway whose stores are no longer those of the brokers must not use them in silence.
 import { expect, test } from 'vitest'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'

@@ -2,7 +2,7 @@
 // accepts new writes. make.ts generates the files.
 import { afterEach, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openDisk } from '../../../src/platform/disk.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { offset } from '../../../src/base/units.ts'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { entryKey } from '../../../src/tier/manifest/entry.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
-import { restoreCluster } from '../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'

@@ -27,8 +27,8 @@ test('A restore raises the level that keeps out brokers which cannot regrow', ()
 })
 
 test.for([
-  ['A running', 'broker/history/founding', 'await isSilent(ports, options)', 'true'],
-  ['A cluster that archives', 'broker/history/founding', '!before.has(commit)', 'false'],
+  ['A running', 'services/restore/broker/founding', 'await isSilent(ports, options)', 'true'],
+  ['A cluster that archives', 'services/restore/broker/founding', '!before.has(commit)', 'false'],
   ['Only a store', 'broker/history/history', 'ids.includes(this.#storeId)', 'ids.length > 0'],
   ['Blank', 'broker/partitions/topic-rules', 'regrowthOf(image).has(id)', 'false'],
   ['Brokers of', 'peer/handshake', 'own !== other', 'false'],

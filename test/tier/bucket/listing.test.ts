@@ -3,7 +3,11 @@ import { expect, test } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { firstObjects, hasObjects } from '../../../src/tier/bucket/bulk-operations.ts'
-import { listMoments, putMoment, type ListedMoment } from '../../../src/tier/cut/moments.ts'
+import {
+  listMoments,
+  putMoment,
+  type ListedMoment,
+} from '../../../src/services/restore/core/moments.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimBucket, type SimObjectStore } from '../../sim/object-store.ts'
 import { TOOLS } from '../../simulator/records.ts'

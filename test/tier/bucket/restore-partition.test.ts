@@ -14,7 +14,7 @@ import {
   beginPartition,
   restorePartition,
   type RestoredPartition,
-} from '../../../src/tier/bucket/restore-partition.ts'
+} from '../../../src/services/restore/core/partition.ts'
 import { archiveSize, type Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { crypto } from '../../log/batches.ts'
 import { Harness, Model } from '../../log/store-harness.ts'

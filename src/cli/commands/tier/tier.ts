@@ -15,7 +15,7 @@ import { exportCommand } from './export.ts'
 import { mirrorCommand } from './mirror.ts'
 import { dollars, planCommand } from './plan.ts'
 import { recoverCommand } from './recover.ts'
-import { restoreCommand } from './restore.ts'
+import { restoreCommand } from '../../../services/restore/commands/restore.ts'
 import { skipCommand } from './skip.ts'
 import { verifyCommand } from './verify.ts'
 

@@ -3,9 +3,9 @@
 //
 // Compaction waits for a link, as it does for the archive. Otherwise the mirrors would never have a
 // moment as it was. The hold begins before the moment, and steward/tracker.ts notices its end.
-import { capture, type Capture } from '../../../broker/moments/capture.ts'
-import { keyOf } from '../../../broker/moments/context.ts'
-import { participate, type Participants } from '../../../broker/moments/participant.ts'
+import { capture, type Capture } from '../../restore/broker/moments/capture.ts'
+import { keyOf } from '../../restore/broker/moments/context.ts'
+import { participate, type Participants } from '../../restore/broker/moments/participant.ts'
 import { demand } from '../../../broker/admin/actor.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
 import type { TopicImage } from '../../../cluster/image.ts'

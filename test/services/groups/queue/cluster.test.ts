@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../../src/base/assert.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
-import { restoreCluster } from '../../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../../src/services/restore/broker/restore.ts'
 import { QUEUE_STATE_TOPIC } from '../../../../src/cluster/topic-name.ts'
 import { Settings } from '../../../../src/config/settings.ts'
 import { COORDINATOR_LIMITS } from '../../../../src/coordinator/options.ts'

@@ -2,7 +2,7 @@
 // of Kafka's StreamsGroupHeartbeatRequestTest, with the same epochs.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode as E } from '../../../../src/base/error-codes.ts'
-import { restoreCluster } from '../../../../src/broker/tier/restore.ts'
+import { restoreCluster } from '../../../../src/services/restore/broker/restore.ts'
 import { Settings } from '../../../../src/config/settings.ts'
 import { Operation, ResourceType } from '../../../../src/security/acl/acl.ts'
 import type { Heartbeat } from '../../../../src/services/groups/core/streams/request.ts'

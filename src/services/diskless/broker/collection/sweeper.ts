@@ -16,7 +16,7 @@ import { Coverage, fateOf, isDoubted, type Doubt, type Fate } from '../../core/p
 import { PROBE_PREFIX } from '../../../../tier/keys.ts'
 import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { keyOf } from '../../../../broker/moments/context.ts'
+import { keyOf } from '../../../restore/broker/moments/context.ts'
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import { recordDoubt } from '../forks.ts'
 import type { PartitionNeed } from '../methods.ts'

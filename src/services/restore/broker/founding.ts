@@ -6,29 +6,29 @@
 //   no cluster.restore, and the bucket is unclaimed or unreachable ▶ found a new one
 //   cluster.restore numbers the next life, and the last is silent ─▶ restore
 //   anything else ─────────────────────────────────────────────────▶ refuse to start
-import { OperatingError } from '../../base/errors.ts'
-import { ClusterMember } from '../../cluster/member/cluster-member.ts'
-import { sleep } from '../../flow/backoff.ts'
-import { lazy } from '../../flow/lazy.ts'
-import type { ObjectStore } from '../../ports/object-store.ts'
-import { hasObjects, listUnordered } from '../../tier/bucket/bulk-operations.ts'
-import { checkOwner, decodeOwner, type BucketOwner } from '../../tier/bucket/claim.ts'
-import { encodeMark, readMark } from '../../tier/bucket/history-mark.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import { ClusterMember } from '../../../cluster/member/cluster-member.ts'
+import { sleep } from '../../../flow/backoff.ts'
+import { lazy } from '../../../flow/lazy.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
+import { hasObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { checkOwner, decodeOwner, type BucketOwner } from '../../../tier/bucket/claim.ts'
+import { encodeMark, readMark } from '../../../tier/bucket/history-mark.ts'
 import {
   CLUSTER_KEY,
   HISTORY_KEY,
   META_PREFIX,
   MOMENTS_PREFIX,
   ORDER_PREFIX,
-} from '../../tier/keys.ts'
-import { kindOf } from '../../tier/kinds.ts'
-import { commandStore } from '../../tier/store/layers.ts'
-import { RESTORED_FILE, RESTORING_FOLDER, isBlank } from '../data-directory.ts'
-import { memberOptions } from '../member-options.ts'
-import type { BrokerOptions, BrokerPorts } from '../options.ts'
-import type { RestorePorts } from '../tier/restore.ts'
+} from '../../../tier/keys.ts'
+import { kindOf } from '../../../tier/kinds.ts'
+import { commandStore } from '../../../tier/store/layers.ts'
+import { RESTORED_FILE, RESTORING_FOLDER, isBlank } from '../../../broker/data-directory.ts'
+import { memberOptions } from '../../../broker/member-options.ts'
+import type { BrokerOptions, BrokerPorts } from '../../../broker/options.ts'
+import type { RestorePorts } from './restore.ts'
 
-const restoreCode = lazy(() => import('../tier/restore.ts'))
+const restoreCode = lazy(() => import('./restore.ts'))
 
 /** A bucket that is silent for this long does not hold up a new cluster. */
 const BUCKET_WAIT_MS = 10_000

@@ -1,14 +1,14 @@
 // The step of a restore for each kind of object, once it owns the bucket. An interrupted restore
 // repeats all steps, so each must be safe to repeat.
-import { FormatError } from '../../base/errors.ts'
-import { forEachConcurrent } from '../../flow/for-each.ts'
-import type { ObjectStore } from '../../ports/object-store.ts'
-import { deletePrefix, listUnordered } from '../../tier/bucket/bulk-operations.ts'
-import { INTAKE_PREFIX, parseIntakeKey, receiptKey } from '../../tier/intake/intake-keys.ts'
-import { encodeReceipts, type Receipt } from '../../tier/intake/receipt.ts'
-import { readReceipts } from '../../tier/intake/waves.ts'
-import { COPIED_PREFIX } from '../../tier/keys.ts'
-import { stepsOf, type ByKind } from '../../tier/kinds.ts'
+import { FormatError } from '../../../base/errors.ts'
+import { forEachConcurrent } from '../../../flow/for-each.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
+import { deletePrefix, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { INTAKE_PREFIX, parseIntakeKey, receiptKey } from '../../../tier/intake/intake-keys.ts'
+import { encodeReceipts, type Receipt } from '../../../tier/intake/receipt.ts'
+import { readReceipts } from '../../../tier/intake/waves.ts'
+import { COPIED_PREFIX } from '../../../tier/keys.ts'
+import { stepsOf, type ByKind } from '../../../tier/kinds.ts'
 
 /** The bucket of a restore, and the steps that need its plan. */
 export interface RestoringBucket {

@@ -10,18 +10,18 @@
 //
 // After an interruption it takes the plan from its journal (restore-journal.ts), skips the tails
 // and partitions that are done, and writes metadata and offsets anew.
-import { must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
-import { leaderEpoch } from '../../base/units.ts'
-import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
-import { NO_CONFIGS, PROPERTY_OWNER } from '../../cluster/image.ts'
-import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
-import { restoredState } from '../../cluster/member/member-state.ts'
-import { MetadataNode } from '../../cluster/metadata-node.ts'
-import { RAFT_DIRECTORY } from '../../cluster/raft/stored-log.ts'
-import { encodeEntry, type MetadataRecord } from '../../cluster/records.ts'
-import { notedUsers, type NotedUsers } from '../../cluster/security/user-notes.ts'
-import { decodeSnapshot } from '../../cluster/snapshot.ts'
+import { must } from '../../../base/assert.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import { leaderEpoch } from '../../../base/units.ts'
+import { HISTORY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
+import { NO_CONFIGS, PROPERTY_OWNER } from '../../../cluster/image.ts'
+import type { ClusterImage, PartitionImage, TopicImage } from '../../../cluster/image.ts'
+import { restoredState } from '../../../cluster/member/member-state.ts'
+import { MetadataNode } from '../../../cluster/metadata-node.ts'
+import { RAFT_DIRECTORY } from '../../../cluster/raft/stored-log.ts'
+import { encodeEntry, type MetadataRecord } from '../../../cluster/records.ts'
+import { notedUsers, type NotedUsers } from '../../../cluster/security/user-notes.ts'
+import { decodeSnapshot } from '../../../cluster/snapshot.ts'
 import {
   HTTP_TRANSACTIONS_TOPIC,
   OFFSETS_TOPIC,
@@ -29,31 +29,26 @@ import {
   TRANSACTIONS_TOPIC,
   QUEUE_STATE_TOPIC,
   hasUserRecords,
-} from '../../cluster/topic-name.ts'
-import type { Settings } from '../../config/settings.ts'
-import type { Keyring } from '../../encryption/keyring.ts'
-import { forEachConcurrent } from '../../flow/for-each.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Crypto } from '../../ports/crypto.ts'
-import type { Disk } from '../../ports/disk.ts'
-import type { ObjectStore } from '../../ports/object-store.ts'
-import type { Telemetry } from '../../ports/telemetry.ts'
-import type { RecordTools } from '../../record/section.ts'
-import {
-  groupLogs,
-  movedOffset,
-  withoutMembers,
-  writeLogs,
-} from '../../services/groups/broker/restore.ts'
-import { restoreTables } from '../../services/iceberg/broker/restore.ts'
+} from '../../../cluster/topic-name.ts'
+import type { Settings } from '../../../config/settings.ts'
+import type { Keyring } from '../../../encryption/keyring.ts'
+import { forEachConcurrent } from '../../../flow/for-each.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { Crypto } from '../../../ports/crypto.ts'
+import type { Disk } from '../../../ports/disk.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
+import type { Telemetry } from '../../../ports/telemetry.ts'
+import type { RecordTools } from '../../../record/section.ts'
+import { groupLogs, movedOffset, withoutMembers, writeLogs } from '../../groups/broker/restore.ts'
+import { restoreTables } from '../../iceberg/broker/restore.ts'
 import {
   restoredStates,
   withRestoredIds,
   type RestoredTopics,
-} from '../../services/queues/broker/restore.ts'
-import { schemaAdvice } from '../../services/schemas/broker/restore.ts'
-import { checkOwner, newLifeId, readOwner, takeOver } from '../../tier/bucket/claim.ts'
-import type { BucketOwner } from '../../tier/bucket/claim.ts'
+} from '../../queues/broker/restore.ts'
+import { schemaAdvice } from '../../schemas/broker/restore.ts'
+import { checkOwner, newLifeId, readOwner, takeOver } from '../../../tier/bucket/claim.ts'
+import type { BucketOwner } from '../../../tier/bucket/claim.ts'
 import {
   beginEmpty,
   beginPartition,
@@ -62,23 +57,23 @@ import {
   type PartitionOutcome,
   type RestoredPartition,
   type RestorePartitionPorts,
-} from '../../tier/bucket/restore-partition.ts'
-import { newestSnapshot, type ClusterSnapshot } from '../../tier/bucket/snapshot.ts'
-import type { PastName } from '../../tier/compacted/past.ts'
-import { findPast } from '../../tier/cut/return.ts'
-import { isLoss } from '../../services/diskless/core/expand.ts'
-import type { Tails } from '../../services/diskless/core/tails.ts'
-import type { Manifest } from '../../tier/manifest/manifest.ts'
-import { PageCache } from '../../tier/read/page-cache.ts'
-import type { ArchiveOwner } from '../../tier/upload/partition-archive.ts'
-import { keyOf } from '../moments/context.ts'
-import type { DiskEncryption } from '../security/disk-encryption.ts'
-import { saveLife } from './bucket-claims.ts'
-import { RestoreJournal } from './restore-journal.ts'
-import { isKept, writeMetadata } from './restore-metadata.ts'
-import { restoreObjects } from './restore-objects.ts'
-import { decide, planOf, readArchives, remainingTails } from './restore-plan.ts'
-import type { Decisions, RestoreOptions, RestorePlan } from './restore-plan.ts'
+} from '../core/partition.ts'
+import { newestSnapshot, type ClusterSnapshot } from '../../../tier/bucket/snapshot.ts'
+import type { PastName } from '../../../tier/compacted/past.ts'
+import { findPast } from '../core/return.ts'
+import { isLoss } from '../../diskless/core/expand.ts'
+import type { Tails } from '../../diskless/core/tails.ts'
+import type { Manifest } from '../../../tier/manifest/manifest.ts'
+import { PageCache } from '../../../tier/read/page-cache.ts'
+import type { ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
+import { keyOf } from './moments/context.ts'
+import type { DiskEncryption } from '../../../broker/security/disk-encryption.ts'
+import { saveLife } from '../../../broker/tier/bucket-claims.ts'
+import { RestoreJournal } from './journal.ts'
+import { isKept, writeMetadata } from './metadata.ts'
+import { restoreObjects } from './objects.ts'
+import { decide, planOf, readArchives, remainingTails } from './plan.ts'
+import type { Decisions, RestoreOptions, RestorePlan } from './plan.ts'
 import {
   behindOf,
   isBeforeAll,
@@ -86,7 +81,7 @@ import {
   warningsOf,
   type LeftOut,
   type Outcome,
-} from './restore-report.ts'
+} from './report.ts'
 
 /** The ports that a restore needs. */
 export interface RestorePorts {

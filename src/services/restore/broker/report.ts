@@ -1,17 +1,17 @@
 // Tells the operator what a restore leaves out, and which topics it cannot return whole. All
 // functions are pure, so a dry run says the same as the restore.
-import { QUEUE_TOPIC } from '../../cluster/decide/internal-topics.ts'
-import { isDiskless } from '../../cluster/decide/storage-mode.ts'
-import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { isCopy, roleOf } from '../../cluster/links/state.ts'
-import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../cluster/topic-name.ts'
-import { decodeRecord } from '../../services/groups/core/records.ts'
-import { fromArchived } from '../../services/queues/core/state/archive.ts'
-import { presentId } from '../../cluster/links/successors.ts'
-import type { PartitionOutcome } from '../../tier/bucket/restore-partition.ts'
-import { holds, lacking, type TopicPositions } from '../../tier/cut/cut.ts'
-import { keyOf } from '../moments/context.ts'
-import { staysAsLast, type RestorePlan } from './restore-plan.ts'
+import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
+import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
+import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
+import { isCopy, roleOf } from '../../../cluster/links/state.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../../cluster/topic-name.ts'
+import { decodeRecord } from '../../groups/core/records.ts'
+import { fromArchived } from '../../queues/core/state/archive.ts'
+import { presentId } from '../../../cluster/links/successors.ts'
+import type { PartitionOutcome } from '../core/partition.ts'
+import { holds, lacking, type TopicPositions } from '../core/cut.ts'
+import { keyOf } from './moments/context.ts'
+import { staysAsLast, type RestorePlan } from './plan.ts'
 
 /** The archived records of one partition that lie beyond the cut. */
 export interface LeftOut {

@@ -11,8 +11,8 @@ import {
   listMoments,
   putMoment,
   readMoment,
-} from '../../../src/tier/cut/moments.ts'
-import type { Moment } from '../../../src/tier/cut/moments.ts'
+} from '../../../src/services/restore/core/moments.ts'
+import type { Moment } from '../../../src/services/restore/core/moments.ts'
 import { crypto } from '../../log/batches.ts'
 
 const MOMENT: Moment = {

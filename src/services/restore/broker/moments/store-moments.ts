@@ -1,13 +1,13 @@
 // The moments of one store, as the controller keeps them. It writes a moment if the cluster has
 // changed, thins out the old ones, and finds the cut that a restore from this store would use.
-import { rewindsOf } from '../../cluster/links/state.ts'
-import { voidFrom } from '../../log/truncation/rewind.ts'
-import { deleteKeys } from '../../tier/bucket/bulk-operations.ts'
-import { expendable, holds, isCut } from '../../tier/cut/cut.ts'
-import type { ExtentOf, Position, Positions } from '../../tier/cut/cut.ts'
-import { encodeMoment, listMoments, putMoment, readMoment } from '../../tier/cut/moments.ts'
-import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
-import type { ClaimedStore } from '../../tier/tier-store.ts'
+import { rewindsOf } from '../../../../cluster/links/state.ts'
+import { voidFrom } from '../../../../log/truncation/rewind.ts'
+import { deleteKeys } from '../../../../tier/bucket/bulk-operations.ts'
+import { expendable, holds, isCut } from '../../core/cut.ts'
+import type { ExtentOf, Position, Positions } from '../../core/cut.ts'
+import { encodeMoment, listMoments, putMoment, readMoment } from '../../core/moments.ts'
+import type { ListedMoment, Moment, MomentPorts } from '../../core/moments.ts'
+import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Capture } from './capture.ts'
 import { keyOf, type MomentDeps } from './context.ts'
 

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import type { RestoreOptions } from '../../../src/broker/tier/restore-plan.ts'
+import type { RestoreOptions } from '../../../src/services/restore/broker/plan.ts'
 import { deletePrefix, listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { META_PREFIX } from '../../../src/tier/keys.ts'

@@ -5,11 +5,11 @@
 // A worker writes its output before it settles a job or commits an offset, so the partitions that
 // are read afterwards have that output. A transaction's offsets and records appear with its commit
 // markers, and none is written during the hold. Only commits wait, usually for milliseconds.
-import { OperatingError } from '../../base/errors.ts'
-import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
-import type { GroupState } from '../../tier/bucket/snapshot.ts'
-import { topicSettingsOf } from '../partitions/topic-rules.ts'
+import { OperatingError } from '../../../../base/errors.ts'
+import type { ClusterImage, TopicImage } from '../../../../cluster/image.ts'
+import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
+import type { GroupState } from '../../../../tier/bucket/snapshot.ts'
+import { topicSettingsOf } from '../../../../broker/partitions/topic-rules.ts'
 import { coordinatorEpochs, keyOf, type MomentDeps } from './context.ts'
 import type { CompactionLimit, Report } from './methods.ts'
 import type { Participants } from './participant.ts'

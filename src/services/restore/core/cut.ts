@@ -10,7 +10,7 @@
 // the transactions that are open there abort. A partition without such a marker keeps everything.
 //
 // All functions are pure. They know neither buckets nor batches, so any copy of a log can use them.
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../../base/assert.ts'
 
 /** One partition at a moment. */
 export interface Position {

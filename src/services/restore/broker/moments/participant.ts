@@ -1,14 +1,14 @@
 // Every broker's part in a moment. It holds the commits of its coordinators and reports the
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
-import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../cluster/topic-name.ts'
-import type { PartitionLog } from '../../log/partition/partition-log.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
-import type { Partition } from '../../replication/partition.ts'
-import type { CommitGate } from '../../services/transactions/broker/commit-gate.ts'
-import { archiveEnd } from '../../tier/manifest/manifest.ts'
-import type { Diskless } from '../append/diskless-port.ts'
-import { serveMethod, type Caller } from '../cluster-log/serve-method.ts'
+import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
+import type { PartitionLog } from '../../../../log/partition/partition-log.ts'
+import type { PeerMethod } from '../../../../peer/peers.ts'
+import type { Partition } from '../../../../replication/partition.ts'
+import type { CommitGate } from '../../../transactions/broker/commit-gate.ts'
+import { archiveEnd } from '../../../../tier/manifest/manifest.ts'
+import type { Diskless } from '../../../../broker/append/diskless-port.ts'
+import { serveMethod, type Caller } from '../../../../broker/cluster-log/serve-method.ts'
 import { coordinatorEpochs, keyOf, recordsMoments, type MomentDeps } from './context.ts'
 import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
 

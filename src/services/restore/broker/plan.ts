@@ -1,41 +1,41 @@
 // Chooses the moment to which a restore returns, before it changes anything. The plan tells each
 // partition where to end, and gives the groups' offsets and the queues' states that fit those ends.
-// tier/cut/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
+// services/restore/core/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
 //
 // The decisions are plain data. A restore changes the archives on which they rest, so one that was
 // interrupted must not decide again. It takes them from its journal.
-import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
-import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import { rewindsOf } from '../../cluster/links/state.ts'
+import { ERA_PROPERTY } from '../../../cluster/decide/storage-mode.ts'
+import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
+import { rewindsOf } from '../../../cluster/links/state.ts'
 import {
   LEDGER_TOPIC,
   RESTORES_PROPERTY,
   TRANSACTIONS_TOPIC,
   isDeadJobsTopic,
   isRegistryTopic,
-} from '../../cluster/topic-name.ts'
-import type { KeyValue } from '../../coordinator/batches.ts'
-import { forEachConcurrent } from '../../flow/for-each.ts'
-import { voidFrom } from '../../log/truncation/rewind.ts'
-import { decodeRecord, encodeRecord } from '../../services/groups/core/records.ts'
-import { fromArchived, toArchived } from '../../services/queues/core/state/archive.ts'
-import { coordinatorKey, encodeState } from '../../services/queues/core/state/records.ts'
-import { listUnordered } from '../../tier/bucket/bulk-operations.ts'
-import { GAP_OFFSETS_MIN, type GapTools } from '../../tier/bucket/offset-gap.ts'
-import type { PastName } from '../../tier/compacted/past.ts'
-import { isCut, lacking } from '../../tier/cut/cut.ts'
-import type { Extent, ExtentOf, Position, Positions } from '../../tier/cut/cut.ts'
-import type { TimeBound } from '../../tier/cut/end-rule.ts'
-import { listMoments, readMoment } from '../../tier/cut/moments.ts'
-import { presentId } from '../../cluster/links/successors.ts'
-import type { ListedMoment, Moment, MomentPorts } from '../../tier/cut/moments.ts'
-import type { Cutting } from '../../tier/cut/shorten.ts'
-import { Tails, type Known } from '../../services/diskless/core/tails.ts'
-import { INTAKE_PREFIX, parseIntakeKey } from '../../tier/intake/intake-keys.ts'
-import { headKey, type ArchiveIdentity } from '../../tier/keys.ts'
-import { readHead } from '../../tier/manifest/head.ts'
-import { archiveBase, archiveEnd, type Manifest } from '../../tier/manifest/manifest.ts'
-import { keyOf } from '../moments/context.ts'
+} from '../../../cluster/topic-name.ts'
+import type { KeyValue } from '../../../coordinator/batches.ts'
+import { forEachConcurrent } from '../../../flow/for-each.ts'
+import { voidFrom } from '../../../log/truncation/rewind.ts'
+import { decodeRecord, encodeRecord } from '../../groups/core/records.ts'
+import { fromArchived, toArchived } from '../../queues/core/state/archive.ts'
+import { coordinatorKey, encodeState } from '../../queues/core/state/records.ts'
+import { listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { GAP_OFFSETS_MIN, type GapTools } from '../../../tier/bucket/offset-gap.ts'
+import type { PastName } from '../../../tier/compacted/past.ts'
+import { isCut, lacking } from '../core/cut.ts'
+import type { Extent, ExtentOf, Position, Positions } from '../core/cut.ts'
+import type { TimeBound } from '../../../tier/rewind/end-rule.ts'
+import { listMoments, readMoment } from '../core/moments.ts'
+import { presentId } from '../../../cluster/links/successors.ts'
+import type { ListedMoment, Moment, MomentPorts } from '../core/moments.ts'
+import type { Cutting } from '../../../tier/rewind/shorten.ts'
+import { Tails, type Known } from '../../diskless/core/tails.ts'
+import { INTAKE_PREFIX, parseIntakeKey } from '../../../tier/intake/intake-keys.ts'
+import { headKey, type ArchiveIdentity } from '../../../tier/keys.ts'
+import { readHead } from '../../../tier/manifest/head.ts'
+import { archiveBase, archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
+import { keyOf } from './moments/context.ts'
 
 /** The operator's choices. */
 export interface RestoreOptions {

@@ -2,13 +2,19 @@
 // which it returns and the records that it leaves out. `--dry-run` only prints them.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import type { Restored } from '../../../broker/tier/restore.ts'
-import type { Io } from '../../io.ts'
-import { printFields, printRows, printStatus } from '../../output.ts'
-import type { Services } from '../../services.ts'
-import { commandLine } from '../../shell.ts'
-import { parseTime, position, wholeNumber } from '../../values.ts'
-import { keyFileWords, readArchiveOwner, withStore, withTier, type StoreFlags } from './archives.ts'
+import type { Restored } from '../broker/restore.ts'
+import type { Io } from '../../../cli/io.ts'
+import { printFields, printRows, printStatus } from '../../../cli/output.ts'
+import type { Services } from '../../../cli/services.ts'
+import { commandLine } from '../../../cli/shell.ts'
+import { parseTime, position, wholeNumber } from '../../../cli/values.ts'
+import {
+  keyFileWords,
+  readArchiveOwner,
+  withStore,
+  withTier,
+  type StoreFlags,
+} from '../../../cli/commands/tier/archives.ts'
 
 interface RestoreFlags extends StoreFlags {
   readonly dataDir?: string

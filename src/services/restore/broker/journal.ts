@@ -7,14 +7,19 @@
 //   restored.snap         the report. It completes the restore, and the broker's start removes it
 //
 // The files are JSON. An encrypted directory encrypts those that end in .snap.
-import { hex } from '../../base/bytes.ts'
-import { OperatingError } from '../../base/errors.ts'
-import type { MemberState } from '../../cluster/member/member-state.ts'
-import { readFile, replaceFile } from '../../flow/whole-file.ts'
-import type { Disk } from '../../ports/disk.ts'
-import type { PartitionNote } from '../../tier/bucket/restore-partition.ts'
-import { DataDirectory, RESTORED_FILE, RESTORING_FOLDER, isBlank } from '../data-directory.ts'
-import type { DirectoryOwner } from '../data-directory.ts'
+import { hex } from '../../../base/bytes.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import type { MemberState } from '../../../cluster/member/member-state.ts'
+import { readFile, replaceFile } from '../../../flow/whole-file.ts'
+import type { Disk } from '../../../ports/disk.ts'
+import type { PartitionNote } from '../core/partition.ts'
+import {
+  DataDirectory,
+  RESTORED_FILE,
+  RESTORING_FOLDER,
+  isBlank,
+} from '../../../broker/data-directory.ts'
+import type { DirectoryOwner } from '../../../broker/data-directory.ts'
 
 const FORMAT = 1
 const PLAN_FILE = 'plan.snap'

@@ -1,13 +1,13 @@
 // A restore must return to a state that has existed, but partitions are archived at different
 // paces. The controller therefore records a moment in every snapshot interval: capture.ts reads it
 // from all brokers (participant.ts), and store-moments.ts keeps it in each bucket. A restore picks
-// one by the rules of tier/cut/cut.ts. This file has the schedule and the metric.
-import { OperatingError } from '../../base/errors.ts'
-import { isDiskless } from '../../cluster/decide/storage-mode.ts'
-import { backoffMs } from '../../flow/backoff.ts'
-import type { Cancel } from '../../ports/clock.ts'
-import type { Labels } from '../../ports/telemetry.ts'
-import type { Positions } from '../../tier/cut/cut.ts'
+// one by the rules of services/restore/core/cut.ts. This file has the schedule and the metric.
+import { OperatingError } from '../../../../base/errors.ts'
+import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
+import { backoffMs } from '../../../../flow/backoff.ts'
+import type { Cancel } from '../../../../ports/clock.ts'
+import type { Labels } from '../../../../ports/telemetry.ts'
+import type { Positions } from '../../core/cut.ts'
 import { capture, type Capture } from './capture.ts'
 import { keyOf, recordsMoments, type MomentDeps } from './context.ts'
 import type { CompactionLimit } from './methods.ts'

@@ -1,8 +1,8 @@
 // The calls with which the controller records a moment. participant.ts serves them.
-import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
-import type { Position } from '../../tier/cut/cut.ts'
-import type { Field } from '../../wire/schema.ts'
+import { peerMethod } from '../../../../peer/methods.ts'
+import type { PeerMethod } from '../../../../peer/peers.ts'
+import type { Position } from '../../core/cut.ts'
+import type { Field } from '../../../../wire/schema.ts'
 
 /** A partition, as its leader reports it. */
 export interface Report extends Omit<Position, 'isCopied'> {

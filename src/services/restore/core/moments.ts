@@ -6,15 +6,19 @@
 //   · group records, as in a snapshot
 //
 // Other numbers are unsigned varints. Strings and lists start with their length.
-import { hex } from '../../base/bytes.ts'
-import { FormatError } from '../../base/errors.ts'
-import type { Reader } from '../../base/reader.ts'
-import type { Crypto } from '../../ports/crypto.ts'
-import type { ObjectStore } from '../../ports/object-store.ts'
-import { deleteKeys, listUnordered } from '../bucket/bulk-operations.ts'
-import { readGroups, writeGroups, type GroupState } from '../bucket/snapshot.ts'
-import { MOMENTS_PREFIX } from '../keys.ts'
-import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
+import { hex } from '../../../base/bytes.ts'
+import { FormatError } from '../../../base/errors.ts'
+import type { Reader } from '../../../base/reader.ts'
+import type { Crypto } from '../../../ports/crypto.ts'
+import type { ObjectStore } from '../../../ports/object-store.ts'
+import { deleteKeys, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { readGroups, writeGroups, type GroupState } from '../../../tier/bucket/snapshot.ts'
+import { MOMENTS_PREFIX } from '../../../tier/keys.ts'
+import {
+  decodeEnvelope,
+  encodeEnvelope,
+  type EnvelopeFormat,
+} from '../../../tier/object-envelope.ts'
 import { checkedTimes, type Position, type Positions } from './cut.ts'
 
 /** The content of a moment. */

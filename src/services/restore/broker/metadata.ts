@@ -5,40 +5,40 @@ import {
   hasLevel,
   QUEUE_FEATURE,
   TRANSACTION_FEATURE,
-} from '../../cluster/decide/features.ts'
-import { FOUNDERS, REGROWTH, regrowthOf } from '../../cluster/decide/history.ts'
-import { icebergMark } from '../../cluster/iceberg-rules.ts'
-import { inheritedRetryId } from '../../cluster/links/retries.ts'
-import { Owner, isCopy, linksOf, roleOf, valueRecord } from '../../cluster/links/state.ts'
-import { continued, originsOf } from '../../cluster/links/writers.ts'
-import { POLICY_PROPERTY } from '../../cluster/security/policies.ts'
-import { revokedSubjects } from '../../cluster/security/revoked.ts'
-import { NO_ROLE } from '../../services/links/core/plan.ts'
-import { afterRestore } from '../../services/links/core/status.ts'
-import { icebergPrefix } from '../../tier/keys.ts'
-import { SUCCESSOR_PROPERTY } from '../../cluster/links/successors.ts'
-import { isFirstEpochProperty } from '../../cluster/decide/first-epochs.ts'
-import { RETRY_OFFSET } from '../../cluster/decide/internal-topics.ts'
-import { restoredModeRecords } from '../../cluster/decide/storage-mode.ts'
-import { PROPERTY_OWNER } from '../../cluster/image.ts'
-import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
-import type { MetadataNode } from '../../cluster/metadata-node.ts'
-import { encodeEntry, settledOn, type MetadataRecord } from '../../cluster/records.ts'
-import { isSecurityRecord } from '../../cluster/security/security-records.ts'
-import { isUserNote } from '../../cluster/security/user-notes.ts'
-import { imageRecords } from '../../cluster/snapshot.ts'
+} from '../../../cluster/decide/features.ts'
+import { FOUNDERS, REGROWTH, regrowthOf } from '../../../cluster/decide/history.ts'
+import { icebergMark } from '../../../cluster/iceberg-rules.ts'
+import { inheritedRetryId } from '../../../cluster/links/retries.ts'
+import { Owner, isCopy, linksOf, roleOf, valueRecord } from '../../../cluster/links/state.ts'
+import { continued, originsOf } from '../../../cluster/links/writers.ts'
+import { POLICY_PROPERTY } from '../../../cluster/security/policies.ts'
+import { revokedSubjects } from '../../../cluster/security/revoked.ts'
+import { NO_ROLE } from '../../links/core/plan.ts'
+import { afterRestore } from '../../links/core/status.ts'
+import { icebergPrefix } from '../../../tier/keys.ts'
+import { SUCCESSOR_PROPERTY } from '../../../cluster/links/successors.ts'
+import { isFirstEpochProperty } from '../../../cluster/decide/first-epochs.ts'
+import { RETRY_OFFSET } from '../../../cluster/decide/internal-topics.ts'
+import { restoredModeRecords } from '../../../cluster/decide/storage-mode.ts'
+import { PROPERTY_OWNER } from '../../../cluster/image.ts'
+import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
+import type { MetadataNode } from '../../../cluster/metadata-node.ts'
+import { encodeEntry, settledOn, type MetadataRecord } from '../../../cluster/records.ts'
+import { isSecurityRecord } from '../../../cluster/security/security-records.ts'
+import { isUserNote } from '../../../cluster/security/user-notes.ts'
+import { imageRecords } from '../../../cluster/snapshot.ts'
 import {
   QUEUE_STATE_TOPIC,
   isRegistryTopic,
   LEDGER_TOPIC,
   TRANSACTIONS_TOPIC,
   isHiddenTopic,
-} from '../../cluster/topic-name.ts'
-import { MAIN_STORE } from '../../config/broker-values.ts'
-import { listItems } from '../../config/setting.ts'
-import type { Crypto } from '../../ports/crypto.ts'
-import type { RestoredPartition } from '../../tier/bucket/restore-partition.ts'
-import { keyOf } from '../moments/context.ts'
+} from '../../../cluster/topic-name.ts'
+import { MAIN_STORE } from '../../../config/broker-values.ts'
+import { listItems } from '../../../config/setting.ts'
+import type { Crypto } from '../../../ports/crypto.ts'
+import type { RestoredPartition } from '../core/partition.ts'
+import { keyOf } from './moments/context.ts'
 
 /** Skips producer ids that may have been allocated after the snapshot. */
 const PRODUCER_IDS_SKIPPED = 1_000_000

@@ -4,9 +4,15 @@
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
-import { expendable, holds, isCut, checkedTimes, lacking } from '../../../src/tier/cut/cut.ts'
-import type { ExtentOf, Position, Positions } from '../../../src/tier/cut/cut.ts'
-import { verdictOf, type EndRule } from '../../../src/tier/cut/end-rule.ts'
+import {
+  expendable,
+  holds,
+  isCut,
+  checkedTimes,
+  lacking,
+} from '../../../src/services/restore/core/cut.ts'
+import type { ExtentOf, Position, Positions } from '../../../src/services/restore/core/cut.ts'
+import { verdictOf, type EndRule } from '../../../src/tier/rewind/end-rule.ts'
 
 const PARTITIONS = 5
 /** This partition has only plain records. */

@@ -1,14 +1,20 @@
 // Returns a compacted partition to a cut that compaction has passed. One of its past archives
 // (compacted/past.ts) may still have the values of that time, and then takes the place of the
 // current archive. A wrong choice would restore a state that never existed, so doubt rejects it.
-import { offset } from '../../base/units.ts'
-import { auditObject } from '../audit/audit-object.ts'
-import type { ArchivePorts } from '../compacted/download.ts'
-import { isLost, listPast, openPast, type Past, type PastName } from '../compacted/past.ts'
-import { trimmed } from '../manifest/change.ts'
-import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
-import { searchStart } from './end-rule.ts'
-import { Shortener, type Cutting, type Shortened } from './shorten.ts'
+import { offset } from '../../../base/units.ts'
+import { auditObject } from '../../../tier/audit/audit-object.ts'
+import type { ArchivePorts } from '../../../tier/compacted/download.ts'
+import {
+  isLost,
+  listPast,
+  openPast,
+  type Past,
+  type PastName,
+} from '../../../tier/compacted/past.ts'
+import { trimmed } from '../../../tier/manifest/change.ts'
+import { archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
+import { searchStart } from '../../../tier/rewind/end-rule.ts'
+import { Shortener, type Cutting, type Shortened } from '../../../tier/rewind/shorten.ts'
 
 /** A partition's current archive, and how to end it. */
 export interface Return {
