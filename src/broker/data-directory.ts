@@ -36,7 +36,7 @@ const FORMAT_LEVEL = 5
 /** Free disk space needed to start and serve reads. */
 const START_BYTES = 32 * MiB
 
-/** The journal of a restore. See tier/restore-journal.ts. */
+/** The journal of a restore. See services/restore/broker/journal.ts. */
 export const RESTORING_FOLDER = 'restoring'
 /** The report of a restore whose broker has not started yet. */
 export const RESTORED_FILE = 'restored.snap'

@@ -9,8 +9,8 @@
 //   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
 //   gone/<topicId>                                    deletion marker of a topic
 //   hints/<hash of the topic name>/<partition>        see read-hint.ts
-//   packs/                                            see diskless/pack.ts
-//   order/                                            see diskless/order.ts
+//   packs/                                            see services/diskless/core/pack.ts
+//   order/                                            see services/diskless/core/order.ts
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
 //   copied/                                           see mirror/copy-objects.ts
 //   doctor-<uuid>/                                    test objects of a running `tier doctor`

@@ -21,6 +21,8 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/tier': 4,
   'src/replication': 5,
   'src/coordinator': 5,
+  'src/services/diskless/core': 5,
+  'src/services/restore/core': 5,
   'src/cluster': 6,
   cores: 6,
   'src/config': 7,

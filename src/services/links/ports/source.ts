@@ -28,7 +28,7 @@ export interface TopicPositions {
 
 /**
  * A state of the source. The groups are read before the partitions, so these have each group's
- * output. Stratalog also holds its commits meanwhile, as it does for restores (services/restore/broker/moments/).
+ * output. Stratalog also holds its commits meanwhile, as it does for restores.
  */
 export interface Moment {
   /** When the target asked for it, by its own clock. */

@@ -2,13 +2,13 @@
 // old life. It then restores topics, settings and group offsets. Archived records stay in
 // the bucket, and only compacted logs return to the disk. The result is a single broker.
 //
-// Transactions, groups and queues return to a consistent cut (restore-plan.ts). Records that were
+// Transactions, groups and queues return to a consistent cut (plan.ts). Records that were
 // acknowledged but not archived are lost, and their offsets are never reused. Each partition
 // resumes after an offset gap. Groups that had caught up move past the gap.
 //
 //   read snapshot ▶ plan ▶ take over bucket ▶ tails ▶ partitions ▶ metadata ▶ offsets ▶ mark clean
 //
-// After an interruption it takes the plan from its journal (restore-journal.ts), skips the tails
+// After an interruption it takes the plan from its journal (journal.ts), skips the tails
 // and partitions that are done, and writes metadata and offsets anew.
 import { must } from '../../../base/assert.ts'
 import { OperatingError } from '../../../base/errors.ts'
