@@ -34,7 +34,7 @@ const RETRY_MS_MAX = 60_000
 const HELD_BYTES = 4096
 const SILENCE_MS_MAX = 10_000
 const NOTHING = new Uint8Array(0)
-const RETRIES = { firstMs: 200, waitMsMax: 5_000, attemptsMax: 100 }
+const RETRIES = { firstMs: 200, waitMsMax: 5_000 }
 
 /** The abort signal and deadline of an export. */
 export interface ExportCall {
@@ -139,8 +139,8 @@ function read(
   }: Call & { readonly signal: AbortSignal; readonly untilMs: number },
 ): Promise<Read> {
   const { signal } = options
-  const context = { clock, random: () => crypto.random(), signal }
-  return withRetries(context, { ...RETRIES, deadlineMs }, async () => {
+  const context = { clock, random: () => crypto.random(), signal, attemptsMax: 100, deadlineMs }
+  return withRetries(context, RETRIES, async () => {
     const request = { from, bytesMax: READ_BYTES, waitMs: 0 }
     const call = withDefaultDeadline(options, clock.monotonicMs())
     const due = { ...call, deadlineMs: Math.min(call.deadlineMs, deadlineMs) }

@@ -1,38 +1,45 @@
 // Retries with exponential backoff and full jitter, which keeps clients from retrying in lockstep
-// (Brooker, "Exponential Backoff And Jitter", 2015). Only OperatingErrors of kind `retry` are
-// retried. Other errors, and the last attempt's error, propagate to the caller.
+// (Brooker, "Exponential Backoff And Jitter", 2015). retry-policies.ts names the policies. An error
+// that is not retryable, and the last attempt's error, propagate to the caller.
 import { assert } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 
 /** A retry policy. */
-export interface BackoffLimits {
+export interface RetryPolicy {
   /** The maximum delay before the second attempt. It doubles after each further failure. */
   readonly firstMs: number
   /** The cap on any single delay. */
   readonly waitMsMax: number
-  /** The maximum number of attempts, including the first. */
-  readonly attemptsMax: number
-  /** Monotonic time after which no further attempt begins. */
-  readonly deadlineMs: number
 }
 
-/** Dependencies of `withRetries`. `random` returns a float in [0, 1) for the jitter. */
-export interface BackoffContext {
-  readonly clock: Clock
-  readonly random: () => number
+/** The dependencies and limits of one call of `withRetries`. */
+export interface RetryCall {
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>
+  /** Returns a float in [0, 1) for the jitter. Without it, each delay has its full length. */
+  readonly random?: () => number
   /** Interrupts a backoff delay, which then throws the abort reason. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSignal | undefined
+  /** The maximum number of attempts, including the first. */
+  readonly attemptsMax?: number
+  /** Monotonic time after which no further attempt begins. */
+  readonly deadlineMs?: number
+  /** The default accepts only OperatingErrors of kind `retry`. */
+  readonly isRetryable?: (error: unknown) => boolean
 }
+
+/** Whether `error` is an OperatingError of kind `retry`. */
+export const isRetry = (error: unknown): boolean =>
+  error instanceof OperatingError && error.kind === 'retry'
 
 /** Returns a delay that doubles with each of `failures` ≥ 1. With `random`, a random part of it. */
 export const backoffMs = (
   failures: number,
-  limits: Pick<BackoffLimits, 'firstMs' | 'waitMsMax'>,
+  policy: RetryPolicy,
   random: () => number = () => 1,
 ): number => {
   assert(failures >= 1, 'Backoff requires at least one failure')
-  const bound = Math.min(limits.firstMs * 2 ** Math.min(failures - 1, 50), limits.waitMsMax)
+  const bound = Math.min(policy.firstMs * 2 ** Math.min(failures - 1, 50), policy.waitMsMax)
   return random() * bound
 }
 
@@ -70,19 +77,19 @@ export async function within(clock: Clock, limitMs: number, work: Promise<unknow
  * handle its own cancellation.
  */
 export const withRetries = async <T>(
-  context: BackoffContext,
-  limits: BackoffLimits,
+  { clock, random, signal, isRetryable = isRetry, ...limits }: RetryCall,
+  policy: RetryPolicy,
   attempt: (number: number) => Promise<T>,
 ): Promise<T> => {
+  const { attemptsMax = Infinity, deadlineMs = Infinity } = limits
   for (let number = 1; ; number++) {
     try {
       return await attempt(number)
     } catch (error) {
-      const isRetryable = error instanceof OperatingError && error.kind === 'retry'
-      if (!isRetryable || number >= limits.attemptsMax) throw error
-      const waitMs = backoffMs(number, limits, context.random)
-      if (context.clock.monotonicMs() + waitMs > limits.deadlineMs) throw error
-      await sleep(context.clock, waitMs, context.signal)
+      if (!isRetryable(error) || number >= attemptsMax) throw error
+      const waitMs = backoffMs(number, policy, random)
+      if (clock.monotonicMs() + waitMs > deadlineMs) throw error
+      await sleep(clock, waitMs, signal)
     }
   }
 }

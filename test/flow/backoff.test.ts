@@ -5,7 +5,7 @@ import { Prng } from '../../src/base/prng.ts'
 import { backoffMs, withRetries } from '../../src/flow/backoff.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 
-const limits = { firstMs: 10, waitMsMax: 100, attemptsMax: 5, deadlineMs: Infinity }
+const limits = { firstMs: 10, waitMsMax: 100 }
 
 const retry = (): Promise<never> => Promise.reject(new OperatingError('retry', 'try again'))
 
@@ -21,7 +21,8 @@ describe('withRetries()', () => {
   const make = (): { scheduler: Scheduler; context: Parameters<typeof withRetries>[0] } => {
     const scheduler = new Scheduler()
     const prng = new Prng(1)
-    return { scheduler, context: { clock: new SimClock(scheduler), random: () => prng.float() } }
+    const context = { clock: new SimClock(scheduler), random: () => prng.float(), attemptsMax: 5 }
+    return { scheduler, context }
   }
 
   it('retries retryable errors and returns the first success', async () => {
@@ -53,17 +54,30 @@ describe('withRetries()', () => {
     expect(attempts).toBe(1)
   })
 
+  it('retries the errors that the caller names, with full delays if it has no jitter', async () => {
+    const { scheduler, context } = make()
+    const call = {
+      clock: context.clock,
+      isRetryable: (error: unknown) => error instanceof RangeError,
+    }
+    const outcome = withRetries(call, limits, (n) =>
+      n < 7 ? Promise.reject(new RangeError('busy')) : retry(),
+    )
+    await expect(scheduler.settle(outcome)).rejects.toThrow('try again')
+    expect(scheduler.nowMs).toBe(10 + 20 + 40 + 80 + 100 + 100)
+  })
+
   it('begins no attempt after the deadline', async () => {
     const { scheduler, context } = make()
-    const bounded = { ...limits, attemptsMax: 1000, deadlineMs: 200 }
-    await expect(scheduler.settle(withRetries(context, bounded, retry))).rejects.toThrow('again')
+    const bounded = { ...context, attemptsMax: 1000, deadlineMs: 200 }
+    await expect(scheduler.settle(withRetries(bounded, limits, retry))).rejects.toThrow('again')
     expect(scheduler.nowMs).toBeLessThanOrEqual(200)
   })
 
   it('an abort ends the wait at once and leaves no timer', async () => {
     const { scheduler, context } = make()
     const abort = new AbortController()
-    const slow = { ...limits, firstMs: 10_000, waitMsMax: 10_000 }
+    const slow = { firstMs: 10_000, waitMsMax: 10_000 }
     const outcome = withRetries({ ...context, signal: abort.signal }, slow, retry)
     scheduler.schedule(5, () => abort.abort(new OperatingError('closed', 'enough')))
     await expect(scheduler.settle(outcome)).rejects.toThrow('enough')

@@ -8,13 +8,12 @@ import { POLICY_PROPERTY, declarePolicy } from '../../cluster/security/policies.
 import { administrationRules, brokerPolicy } from '../../config/security/authorization.ts'
 import type { Settings } from '../../config/settings.ts'
 import { withRetries } from '../../flow/backoff.ts'
+import { CLIENT_RETRY } from '../../flow/retry-policies.ts'
 import { Authorizer } from '../../security/acl/authorizer.ts'
 import type { GuardDeps } from '../../security/acl/guard.ts'
 import { Guard } from '../../security/acl/guard.ts'
 import type { Core } from '../assembly/core.ts'
 import { updateProperty } from '../tier/membership.ts'
-
-const BACKOFF = { firstMs: 100, waitMsMax: 1000, attemptsMax: 20, deadlineMs: Infinity }
 
 /** Dependencies of a broker's guard. */
 export interface AuthorizationDeps extends Omit<GuardDeps, 'authorizer'> {
@@ -46,8 +45,8 @@ export async function joinPolicy({ ports, member, settings, options }: Core): Pr
   const { signal } = options
   let refusal = null as string | null
   await withRetries(
-    { clock, random: () => crypto.random(), ...(signal && { signal }) },
-    BACKOFF,
+    { clock, random: () => crypto.random(), signal, attemptsMax: 21 },
+    CLIENT_RETRY,
     () =>
       updateProperty(member, POLICY_PROPERTY, (text) => {
         const next = declarePolicy(member.image(), text, own)

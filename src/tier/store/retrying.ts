@@ -189,10 +189,10 @@ class Retrier {
     const bytesMs = (call.bytes / this.#options.bytesPerSecondMin) * 1000
     // Allow twice the transfer time, so that a large put can be retried once.
     const deadlineMs = call.deadlineMs ?? clock.monotonicMs() + callMs + 2 * bytesMs
-    const limits = { firstMs: baseMs, waitMsMax: maxMs, attemptsMax, deadlineMs }
+    const limits = { clock, random, signal, attemptsMax, deadlineMs }
     let attempts = 0
     try {
-      return await withRetries({ clock, random, signal }, limits, (number) => {
+      return await withRetries(limits, { firstMs: baseMs, waitMsMax: maxMs }, (number) => {
         attempts = number
         if (number > 1) this.counts.retries.value++
         const untilMs = Math.min(clock.monotonicMs() + attemptMs + bytesMs, deadlineMs)

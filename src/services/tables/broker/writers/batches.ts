@@ -12,6 +12,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { OperatingError, type KafkaError } from '../../../../base/errors.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { withRetries } from '../../../../flow/backoff.ts'
+import { PEER_RETRY } from '../../../../flow/retry-policies.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
 import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Attempt } from '../../../transactions/broker/http/runner.ts'
@@ -25,7 +26,6 @@ import { BatchSteps, type Part, type Verdict } from './batch-steps.ts'
 
 /** No attempt starts, and no attempt takes a further lock, after this time. */
 const TRYING_MS = 5000
-const BACKOFF = { firstMs: 10, waitMsMax: 250, attemptsMax: Infinity }
 /** The longest wait for a lock during the validation. */
 const VALIDATION_MS_MAX = 100
 const TEMPORARY = [
@@ -76,9 +76,9 @@ export class Batches {
   write(table: Table, { signal }: TableCall, changes: readonly Change[]): Promise<Written> {
     const { ports, log, transactor } = this.#deps
     const { clock } = ports
-    const context = { clock, random: () => ports.crypto.random() }
-    const limits = { ...BACKOFF, deadlineMs: clock.monotonicMs() + TRYING_MS }
-    return withRetries(context, limits, async () => {
+    const deadlineMs = clock.monotonicMs() + TRYING_MS
+    const call = { clock, random: () => ports.crypto.random(), deadlineMs }
+    return withRetries(call, PEER_RETRY, async () => {
       log.waits.check(signal)
       try {
         const target = await (await transactor.service()).anyTarget()
