@@ -7,10 +7,11 @@ import { dirname, resolve } from 'node:path'
 import { UsageError } from '../base/errors.ts'
 import type { ClientSecurity } from './client/connection.ts'
 import type { ClientTls } from './client/dial.ts'
-import { kafkaAddresses, savedToken } from './sign-on/saved.ts'
+import { kafkaAddresses, SAVED_LOGIN_REFUSED, savedToken } from './sign-on/saved.ts'
 import { readSecret, readText } from './text-files.ts'
-import { hostPort, oneOf } from './values.ts'
-import type { HostPort } from './values.ts'
+import { hostPort } from './host-port.ts'
+import { oneOf } from './values.ts'
+import type { Address } from '../ports/network.ts'
 
 /** Flags of every client command. */
 export interface ClientFlags {
@@ -31,7 +32,7 @@ export interface ClientFlags {
 
 /** The addresses of a cluster and the credentials for it. */
 export interface Target {
-  readonly bootstrap: readonly HostPort[]
+  readonly bootstrap: readonly Address[]
   /** False if `bootstrap` is the default. */
   readonly hasBootstrap?: boolean
   readonly url?: string | undefined
@@ -67,7 +68,7 @@ export async function resolveTarget(given: ClientFlags): Promise<Target> {
   const token = await savedToken(kafkaAddresses(target.bootstrap, tls))
   if (token === null) return target
   const login = async () => ({ mechanism: 'OAUTHBEARER', token: await token() }) as const
-  return { ...target, security: { tls, login, isSaved: true } }
+  return { ...target, security: { tls, login, rejection: SAVED_LOGIN_REFUSED } }
 }
 
 /** Reads the profile and the files that it or the flags name. Throws UsageError. */

@@ -7,20 +7,20 @@ import type { Crypto } from '../ports/crypto.ts'
 import type { DiskFile } from '../ports/disk.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import type { RecordTools } from '../record/section.ts'
-import type { HostPort } from './values.ts'
+import type { Address } from '../ports/network.ts'
 import type { GatewaySecurity } from '../../edge/entry/options.ts'
 
 /** The parsed flags of `start`. Absent values come from the environment, file or defaults. */
 export interface StartOptions {
   readonly dataDir?: string
-  readonly kafka?: HostPort
-  readonly http?: HostPort
+  readonly kafka?: Address
+  readonly http?: Address
   readonly nodeId?: number
   readonly cores?: number
   readonly clusterId?: string
   readonly peers?: readonly PeerAddress[]
-  readonly internal?: HostPort
-  readonly join?: readonly HostPort[]
+  readonly internal?: Address
+  readonly join?: readonly Address[]
   readonly clusterKeyFile?: string
   /** Whether this process is one of the brokers of `--cores`. */
   readonly isSupervised?: boolean
@@ -33,14 +33,14 @@ export interface StartOptions {
 }
 
 /** The node id and address of another broker. */
-export interface PeerAddress extends HostPort {
+export interface PeerAddress extends Address {
   readonly nodeId: number
 }
 
 /** A handle to a started broker. */
 export interface RunningBroker {
-  readonly kafka: HostPort
-  readonly http: HostPort
+  readonly kafka: Address
+  readonly http: Address
   /** Drains and flushes; idempotent. */
   close(): Promise<void>
   /** Resolves with the cause if the broker hits a fatal error. */
@@ -94,8 +94,8 @@ export interface TierTools {
 
 /** The parsed flags of `gateway`. */
 export interface GatewayStart {
-  readonly http: HostPort
-  readonly metrics?: HostPort
+  readonly http: Address
+  readonly metrics?: Address
   readonly store: string | null
   /** Each is `NAME=URL`. */
   readonly mirrors?: readonly string[]
@@ -114,7 +114,7 @@ export interface GatewayStart {
 export interface GatewayTools {
   startGateway(
     options: GatewayStart,
-  ): Promise<HostPort & { readonly metrics?: HostPort; close(): Promise<void> }>
+  ): Promise<Address & { readonly metrics?: Address; close(): Promise<void> }>
   /** Generates an API key and its hash. Throws UsageError for an invalid grant. */
   makeKey(grants: readonly string[]): { readonly key: string; readonly sha256: string }
 }

@@ -6,7 +6,7 @@ import { listOffsets } from './client/apis.ts'
 import type { IsolationName } from './client/offsets.ts'
 import type { Io } from './io.ts'
 import type { Target } from './profile.ts'
-import { hostPortText } from './values.ts'
+import { addressText } from '../ports/network.ts'
 
 /** Time without records before the cause is probed. */
 const STALL_MS = 800
@@ -89,7 +89,7 @@ async function findStallCause(
   stopped: AbortSignal,
 ): Promise<string | null | undefined> {
   const { bootstrap, security, topic } = consumer
-  let target = `the broker at ${bootstrap.map(hostPortText).join(' or ')}`
+  let target = `the broker at ${bootstrap.map(addressText).join(' or ')}`
   const beganMs = performance.now()
   const { Client } = await import('./client/client.ts')
   const opening = Client.connect(bootstrap, stopped, security)

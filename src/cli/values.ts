@@ -3,29 +3,7 @@
 import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { parseBytes } from '../base/units.ts'
-
-/** A host name or address, and a port. */
-export interface HostPort {
-  readonly host: string
-  readonly port: number
-}
-
-/** Parses `HOST:PORT`, `[v6]:PORT` or `:PORT` (loopback). Port 0 selects a free port. */
-export function hostPort(text: string, name: string): HostPort {
-  const match = /^(?:\[([0-9a-f:.%]+)\]|([^:[\]\s]*)):(\d{1,5})$/i.exec(text)
-  const port = Number(match?.[3])
-  if (match === null || port > 65535) {
-    throw new UsageError(`${name} takes HOST:PORT such as 127.0.0.1:9092, not '${text}'`)
-  }
-  const host = match[1] ?? match[2] ?? ''
-  return { host: host === '' ? '127.0.0.1' : host, port }
-}
-
-/** Formats an address as `HOST:PORT`, with brackets around an IPv6 host. */
-export function hostPortText(address: HostPort): string {
-  const host = address.host.includes(':') ? `[${address.host}]` : address.host
-  return `${host}:${String(address.port)}`
-}
+import type { Position } from './client/offsets.ts'
 
 /** Parses an integer in `[min, max]`. */
 export function wholeNumber(
@@ -54,13 +32,6 @@ export function keyValue(
     throw new UsageError(`${name} takes key=value such as ${example}, not '${redactName(text)}'`)
   return [text.slice(0, at), text.slice(at + 1)]
 }
-
-/** A position in a partition, for `consume --from` and `group reset --to`. */
-export type Position =
-  | { readonly kind: 'start' }
-  | { readonly kind: 'end' }
-  | { readonly kind: 'offset'; readonly offset: number }
-  | { readonly kind: 'time'; readonly timeMs: number }
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   s: 1000,

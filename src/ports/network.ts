@@ -59,6 +59,10 @@ export interface Address {
   readonly port: number
 }
 
+/** Formats an address as `HOST:PORT`, with brackets around an IPv6 host. */
+export const addressText = ({ host, port }: Address): string =>
+  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+
 /** Creates the handler of a new connection. Called before any bytes are delivered. */
 export type Accept = (connection: Connection) => ConnectionHandler
 

@@ -3,7 +3,9 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
-import { hostPort, hostPortText, position } from '../../src/cli/values.ts'
+import { addressText } from '../../src/ports/network.ts'
+import { hostPort } from '../../src/cli/host-port.ts'
+import { position } from '../../src/cli/values.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { runCli } from './harness.ts'
 
@@ -132,7 +134,7 @@ describe('hostPort()', () => {
     ['broker.example:65535', 'broker.example', 65535],
   ])('reads %s', (text, host, port) => {
     expect(hostPort(text, '--kafka')).toEqual({ host, port })
-    expect(hostPort(hostPortText({ host, port }), '--kafka')).toEqual({ host, port })
+    expect(hostPort(addressText({ host, port }), '--kafka')).toEqual({ host, port })
   })
 
   test.each(['9092', 'host', 'host:65536', 'host:', 'a b:1', '::1:9092', 'host:-1'])(

@@ -5,7 +5,7 @@ import { Client } from '../../src/cli/client/client.ts'
 import type { ClientSecurity } from '../../src/cli/client/connection.ts'
 import { retrying } from '../../src/cli/client/retry.ts'
 import type { Services } from '../../src/cli/services.ts'
-import type { HostPort } from '../../src/cli/values.ts'
+import type { Address } from '../../src/ports/network.ts'
 import { connect, type ConnectOptions, type Log, type LogRecord } from '../../src/client/client.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { runCli, type Outcome } from '../cli/harness.ts'
@@ -14,7 +14,7 @@ import { runCli, type Outcome } from '../cli/harness.ts'
 export interface Access {
   /** A standalone gateway with the bucket. */
   readonly gateway: ConnectOptions
-  readonly bootstrap: readonly HostPort[]
+  readonly bootstrap: readonly Address[]
   readonly security?: ClientSecurity
   /** Further variables for the command line. */
   readonly environment?: Readonly<Record<string, string>>

@@ -1,9 +1,10 @@
 // The types that the parts of `apply` share. A resource declares items, such as a user, its quota
 // and each of its ACLs. An item is a flat map of text, so one pure function compares all types. A
 // driver reads and writes one type in bulk.
+import type { Address } from '../../ports/network.ts'
 import type { Call } from '../../services/schemas/commands/connection.ts'
 import type { Client } from '../client/client.ts'
-import type { Target } from '../profile.ts'
+import type { ClientSecurity } from '../client/connection.ts'
 import type { SecretRef } from './kinds.ts'
 import type { Path, Resource } from './resource.ts'
 
@@ -129,7 +130,8 @@ export interface Sources {
 /** The connections to a cluster. */
 export interface Cluster {
   readonly client: Client
-  readonly target: Target
+  /** The means to open another connection. */
+  readonly target: { readonly bootstrap: readonly Address[]; readonly security: ClientSecurity }
   /** Remembers the passwords that have logged in, so that repeated plans fill no audit log. */
   readonly confirmed?: Map<string, string>
   /** Runs before each batch of changes, and throws to end the run. */

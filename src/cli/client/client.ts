@@ -12,8 +12,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, UsageError } from '../../base/errors.ts'
 import type { MetadataResponse, MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { HostPort } from '../values.ts'
-import { hostPortText } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
 import { findCoordinator, metadata } from './apis.ts'
 import type { Operation } from './apis.ts'
 import { BrokerConnection } from './connection.ts'
@@ -26,7 +25,7 @@ const KEY_TYPES = { group: 0, transaction: 1 }
 const LATE_MS = 1_000
 
 /** A broker of the cluster. */
-export interface Broker extends HostPort {
+export interface Broker extends Address {
   readonly nodeId: number
 }
 
@@ -43,8 +42,8 @@ export class Client {
   /** How often `callAny` has given up on a broker, which may still have carried the request out. */
   resends = 0
   /** The address that last responded to `callAny`, at first a bootstrap address. */
-  #preferred: HostPort
-  readonly #bootstrap: readonly HostPort[]
+  #preferred: Address
+  readonly #bootstrap: readonly Address[]
   readonly #security: ClientSecurity
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
   /** The latest established connection to each address. */
@@ -59,7 +58,7 @@ export class Client {
   #isClosed = false
 
   private constructor(
-    bootstrap: readonly HostPort[],
+    bootstrap: readonly Address[],
     stopped: AbortSignal,
     security: ClientSecurity,
   ) {
@@ -71,7 +70,7 @@ export class Client {
 
   /** Connects to the first reachable address and discovers the other brokers. */
   static async connect(
-    bootstrap: HostPort | readonly HostPort[],
+    bootstrap: Address | readonly Address[],
     stopped: AbortSignal,
     security: ClientSecurity = {},
   ): Promise<Client> {
@@ -126,23 +125,23 @@ export class Client {
   #checkLate(): void {
     const late = [...this.#established.values()].filter(({ waitingMs }) => waitingMs > LATE_MS)
     if (late.length === 0 || this.#brokersMax < 2) return
-    const addresses = new Set(late.map(({ address }) => hostPortText(address)))
+    const addresses = new Set(late.map(({ address }) => addressText(address)))
     // Ask two, because the bootstrap address may be another name of the first.
-    const others = this.brokers.filter((broker) => !addresses.has(hostPortText(broker)))
+    const others = this.brokers.filter((broker) => !addresses.has(addressText(broker)))
     for (const other of others.slice(0, 2)) {
       this.#closeDropped(late, other).catch(() => undefined) // the next check asks again
     }
   }
 
   /** Closes the late connections to brokers that `other` no longer lists. */
-  async #closeDropped(late: readonly BrokerConnection[], other: HostPort): Promise<void> {
+  async #closeDropped(late: readonly BrokerConnection[], other: Address): Promise<void> {
     const asked = await this.#connection(other)
     this.#remember(await asked.call(metadata, { topics: [], allowAutoTopicCreation: false }))
     if (this.#brokers.size === this.#brokersMax) return
     this.#preferred = other
-    const live = new Set(this.brokers.map(hostPortText))
+    const live = new Set(this.brokers.map(addressText))
     for (const connection of late) {
-      if (!live.has(hostPortText(connection.address))) connection.close('it does not respond')
+      if (!live.has(addressText(connection.address))) connection.close('it does not respond')
     }
   }
 
@@ -245,10 +244,10 @@ export class Client {
     return this.#connection({ host: found.host, port: found.port })
   }
 
-  async #connection(address: HostPort): Promise<BrokerConnection> {
+  async #connection(address: Address): Promise<BrokerConnection> {
     // A request that `close` has failed would reconnect, and keep the process alive.
     if (this.#isClosed) throw new OperatingError('closed', 'The client is closed')
-    const key = hostPortText(address)
+    const key = addressText(address)
     const cached = this.#connections.get(key)
     if (cached !== undefined) {
       const connection = await cached

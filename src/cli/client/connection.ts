@@ -14,8 +14,7 @@ import { decode } from '../../wire/codec.ts'
 import { FrameAssembler, writeRequestFrame } from '../../wire/frame.ts'
 import { readResponseHeader } from '../../wire/headers.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { HostPort } from '../values.ts'
-import { hostPortText } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
 import { apiVersions } from './apis.ts'
 import type { Operation } from './apis.ts'
 import { CONNECT_MS, dial } from './dial.ts'
@@ -35,8 +34,8 @@ export interface ClientSecurity {
   readonly tls?: ClientTls | undefined
   /** Returns the current SASL credentials. */
   readonly login?: (() => Promise<Login>) | undefined
-  /** Whether `login` is a person's saved single sign-on. */
-  readonly isSaved?: boolean
+  /** Explains a rejection of `login`, in place of the advice about flags. */
+  readonly rejection?: string
   /** Called whenever a quota delays the client. */
   readonly onThrottle?: () => void
 }
@@ -57,7 +56,7 @@ interface PendingRequest {
 
 /** An open connection with negotiated API versions. */
 export class BrokerConnection {
-  readonly address: HostPort
+  readonly address: Address
   readonly #socket: Socket
   readonly #frames = new FrameAssembler(FRAME_BYTES_MAX)
   readonly #inFlight = new Map<number, PendingRequest>()
@@ -72,7 +71,7 @@ export class BrokerConnection {
   /** The requests that are held back. Each function sends one. */
   readonly #held: (() => void)[] = []
 
-  private constructor(address: HostPort, socket: Socket, security: ClientSecurity) {
+  private constructor(address: Address, socket: Socket, security: ClientSecurity) {
     this.address = address
     this.#socket = socket
     this.#security = security
@@ -86,7 +85,7 @@ export class BrokerConnection {
    * unreachable, or KafkaError if it rejects the login. `closed` destroys the socket at any time.
    */
   static async open(
-    address: HostPort,
+    address: Address,
     security: ClientSecurity,
     closed: AbortSignal,
   ): Promise<BrokerConnection> {
@@ -183,8 +182,8 @@ export class BrokerConnection {
       const lifetimeMs = await logIn(
         (operation, body) => this.#send(operation, this.#encode(operation, body)),
         await this.#security.login(),
-        hostPortText(this.address),
-        this.#security.isSaved,
+        addressText(this.address),
+        this.#security.rejection,
       )
       this.#loginDueMs = lifetimeMs > 0 ? performance.now() + lifetimeMs * SESSION_SHARE : Infinity
     } catch (error) {
@@ -196,7 +195,7 @@ export class BrokerConnection {
     const supported = this.#versions.get(api.key)
     const version = Math.min(versionMax, supported?.max ?? -1)
     if (supported !== undefined && version >= Math.max(api.min, supported.min)) return version
-    const where = hostPortText(this.address)
+    const where = addressText(this.address)
     throw new OperatingError('refused', `The broker at ${where} does not serve ${api.name}`)
   }
 
@@ -302,7 +301,7 @@ export class BrokerConnection {
   }
 
   #lost(reason: string, cause?: unknown): OperatingError {
-    const where = hostPortText(this.address)
+    const where = addressText(this.address)
     return new OperatingError('retry', `Lost the broker at ${where}: ${reason}`, cause)
   }
 }

@@ -3,8 +3,7 @@
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
 import { OperatingError } from '../../base/errors.ts'
-import type { HostPort } from '../values.ts'
-import { hostPortText } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
 
 /** The time limit for connecting, including the TLS handshake. */
 export const CONNECT_MS = 10_000
@@ -18,7 +17,7 @@ export interface ClientTls {
 
 /** Connects, or throws OperatingError `retry`. `closed` destroys the socket at any time. */
 export async function dial(
-  address: HostPort,
+  address: Address,
   tls: ClientTls | undefined,
   closed: AbortSignal,
 ): Promise<Socket> {
@@ -41,7 +40,7 @@ export async function dial(
       clearTimeout(timer)
       socket.destroy()
       const why = (tls && tlsReason(cause, host)) ?? reason(cause)
-      const text = `Cannot reach a broker at ${hostPortText(address)}: ${why}`
+      const text = `Cannot reach a broker at ${addressText(address)}: ${why}`
       reject(new OperatingError('retry', text, cause))
     }
     const timer = setTimeout(() => fail(new Error('no answer')), CONNECT_MS)

@@ -1,4 +1,4 @@
-// Connects the table and queue commands to a broker's HTTP port or a gateway. They take the same
+// Connects the commands that use HTTP to a broker's HTTP port or a gateway. They take the same
 // login flags and profiles as the commands that speak Kafka's protocol.
 import { Option, type Command } from 'commander'
 import { isConfidential } from '../../../edge/upstream/discovery.ts'
@@ -6,11 +6,13 @@ import { OperatingError, UsageError } from '../../base/errors.ts'
 import { StratalogError, UnknownOutcomeError } from '../../client/error.ts'
 import { Table } from '../../client/table/table.ts'
 import { Transport, type ConnectOptions } from '../../client/transport.ts'
+import { callsOf, type Call } from '../../services/schemas/commands/connection.ts'
 import { withListing, type ListingFlags } from '../commands/common.ts'
 import type { Io } from '../io.ts'
 import type { Target } from '../profile.ts'
 import { httpAddress, SAVED_LOGIN_REFUSED, savedToken } from '../sign-on/saved.ts'
-import { hostPortText, oneOf } from '../values.ts'
+import { addressText } from '../../ports/network.ts'
+import { oneOf } from '../values.ts'
 
 /** The flags of every table command. */
 export interface TableFlags extends ListingFlags {
@@ -58,7 +60,7 @@ export async function urlOf({ url, bootstrap, hasBootstrap, security }: Target):
   if (security.tls !== undefined && first !== undefined) {
     const { PORT_OFFSETS } = await import('../secure/plan.ts')
     const listener = security.tls.cert === undefined ? PORT_OFFSETS.sasl : PORT_OFFSETS.mtls
-    return `https://${hostPortText({ ...first, port: first.port - listener + PORT_OFFSETS.https })}`
+    return `https://${addressText({ ...first, port: first.port - listener + PORT_OFFSETS.https })}`
   }
   if (hasBootstrap !== true) return 'http://127.0.0.1:8080'
   throw new UsageError("This command uses HTTP: pass a broker's HTTP port as --url")
@@ -146,6 +148,13 @@ export async function withTable<Result>(
     throw new OperatingError('fenced', `The write may have happened. ${error.detail}`, error)
   }
 }
+
+/** Runs `work` against the schema registry that the flags name. */
+export const withRegistry = <T>(
+  flags: TableFlags,
+  io: Io,
+  work: (call: Call) => Promise<T>,
+): Promise<T> => withTable('', flags, io, ({ transport }) => work(callsOf(transport, io)))
 
 /** Turns an outage of the identity provider into an error that the client retries. */
 function asUnsent(cause: unknown): never {

@@ -7,7 +7,6 @@ import { createHashing } from '../../platform/hashing.ts'
 import { saslClient } from '../../security/sasl/client.ts'
 import type { Login } from '../../security/sasl/client.ts'
 import type { Input } from '../../wire/schema.ts'
-import { SAVED_LOGIN_REFUSED } from '../sign-on/saved.ts'
 import type { Operation } from './apis.ts'
 import { check } from './retry.ts'
 import { saslAuthenticate, saslHandshake } from './security-apis.ts'
@@ -23,7 +22,7 @@ export async function logIn(
   call: Call,
   login: Login,
   where: string,
-  isSaved = false,
+  reason: string = rejection(login),
 ): Promise<number> {
   const { mechanism } = login
   const action = `Cannot log in at ${where}`
@@ -38,7 +37,6 @@ export async function logIn(
   for (let authBytes: Uint8Array | null = client.first(); authBytes !== null;) {
     const response = await call(saslAuthenticate, { authBytes })
     if (response.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED) {
-      const reason = isSaved ? SAVED_LOGIN_REFUSED : rejection(login)
       throw new KafkaError(response.errorCode, `${action}: ${reason}`)
     }
     check(response.errorCode, action, response.errorMessage)

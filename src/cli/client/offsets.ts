@@ -3,11 +3,17 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { compareByPartition } from '../../services/groups/core/progress.ts'
-import type { Position } from '../values.ts'
 import { offsetCommit, offsetFetch } from './apis.ts'
 import type { Client } from './client.ts'
 import { queryOffset } from './offset-batcher.ts'
 import { check, isRetriable, leaderCode, retrying } from './retry.ts'
+
+/** A position in a partition, for `consume --from` and `group reset --to`. */
+export type Position =
+  | { readonly kind: 'start' }
+  | { readonly kind: 'end' }
+  | { readonly kind: 'offset'; readonly offset: number }
+  | { readonly kind: 'time'; readonly timeMs: number }
 
 const LATEST = -1
 const EARLIEST = -2

@@ -7,7 +7,12 @@ import { findGroup } from '../../services/groups/commands/describe.ts'
 import type { RegistryClient } from '../../services/schemas/commands/lookup.ts'
 import type { Client } from '../client/client.ts'
 import { fetchRecords, type Fetched } from '../client/fetcher.ts'
-import { committedOffsets, commitOnExit, resolvePosition } from '../client/offsets.ts'
+import {
+  committedOffsets,
+  commitOnExit,
+  resolvePosition,
+  type Position,
+} from '../client/offsets.ts'
 import type { IsolationName } from '../client/offsets.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
@@ -16,7 +21,6 @@ import { FORMATS, RecordPrinter } from '../record-printer.ts'
 import type { Services } from '../services.ts'
 import { StallMonitor } from '../stall-monitor.ts'
 import { oneOf, position, wholeNumber } from '../values.ts'
-import type { Position } from '../values.ts'
 import { urlOption, withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'
 

@@ -6,7 +6,9 @@ import { UsageError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { Io } from '../io.ts'
 import type { Services } from '../services.ts'
-import { byteCount, hostPort, hostPortText } from '../values.ts'
+import { addressText } from '../../ports/network.ts'
+import { hostPort } from '../host-port.ts'
+import { byteCount } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 
 const SECURITY_FLAGS = ['user', 'passwordFile', 'apiKeyFile', 'tlsCa', 'httpsCert', 'httpsKey']
@@ -89,8 +91,8 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
         cache: flags.cache ?? null,
         ...(flags.cacheBytes !== undefined && { cacheBytes: flags.cacheBytes }),
       })
-      const metrics = server.metrics ? ` metrics=${hostPortText(server.metrics)}` : ''
-      await io.out.write(`ready http=${hostPortText(server)}${metrics}\n`)
+      const metrics = server.metrics ? ` metrics=${addressText(server.metrics)}` : ''
+      await io.out.write(`ready http=${addressText(server)}${metrics}\n`)
       await waitForStop(io.stopped)
       await server.close()
     })

@@ -8,7 +8,9 @@ import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import { printFields } from '../output.ts'
-import { hostPort, hostPortText, oneOf, wholeNumber } from '../values.ts'
+import { addressText } from '../../ports/network.ts'
+import { hostPort } from '../host-port.ts'
+import { oneOf, wholeNumber } from '../values.ts'
 import { waitForStop } from './common.ts'
 
 const LEVELS = ['memory', 'write', 'fsync'] as const
@@ -61,7 +63,7 @@ async function serve(io: Io, directory: string, listen: string, flags: Flags): P
     ackAfter: oneOf(LEVELS, flags.ackAfter, '--ack-after'),
   })
   const segments = server.direct ? 'direct' : 'buffered'
-  await io.out.write(`ready kafka=${hostPortText(server.address)} segments=${segments}\n`)
+  await io.out.write(`ready kafka=${addressText(server.address)} segments=${segments}\n`)
   const failure = await Promise.race([server.failed, waitForStop(io.stopped)])
   await server.close()
   if (failure !== null) throw failure

@@ -6,7 +6,9 @@ import { CORES_MAX } from '../cores/plan.ts'
 import { followSupervisor } from '../cores/lifeline.ts'
 import type { Io } from '../io.ts'
 import type { PeerAddress, RunningBroker, Services, StartOptions } from '../services.ts'
-import { hostPort, hostPortText, keyValue, wholeNumber } from '../values.ts'
+import { addressText } from '../../ports/network.ts'
+import { hostPort } from '../host-port.ts'
+import { keyValue, wholeNumber } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 
 interface Flags {
@@ -65,8 +67,8 @@ async function runBroker(
     throw error
   })
   if (broker === null) return
-  const kafka = hostPortText(broker.kafka)
-  await io.out.write(`ready kafka=${kafka} http=${hostPortText(broker.http)}\n`)
+  const kafka = addressText(broker.kafka)
+  await io.out.write(`ready kafka=${kafka} http=${addressText(broker.http)}\n`)
   const failure = await Promise.race([
     waitForStop(stopped),
     ...(broker.failed === undefined ? [] : [broker.failed]),

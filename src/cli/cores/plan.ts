@@ -5,8 +5,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { UsageError } from '../../base/errors.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
-import type { HostPort } from '../values.ts'
-import { hostPortText } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
 
 /** The largest value of `--cores`. */
 export const CORES_MAX = 64
@@ -33,9 +32,9 @@ export function planCores(machine: BrokerSettings, count: number, free: FreePort
   checkShareable(machine)
   const { listeners, httpListen, httpAdvertised, internal } = machine
   const step = portStep([...listeners, httpListen, internal.listen].map(({ port }) => port))
-  const addressOf = (core: number, listener: string, { host, port }: HostPort): string => {
+  const addressOf = (core: number, listener: string, { host, port }: Address): string => {
     const shifted = port === 0 ? free(core, listener) : port + core * step
-    if (shifted <= 65_535) return hostPortText({ host, port: shifted })
+    if (shifted <= 65_535) return addressText({ host, port: shifted })
     throw new UsageError(`--cores ${count} needs ports above ${port}: choose a lower port`)
   }
   const listOf = (core: number, list: readonly NamedAddress[]): string =>

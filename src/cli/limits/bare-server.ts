@@ -9,8 +9,7 @@ import { createCrypto } from '../../platform/crypto.ts'
 import { openDisk } from '../../platform/disk.ts'
 import { createNetwork } from '../../platform/network.ts'
 import type { Crypto } from '../../ports/crypto.ts'
-import type { Connection, ConnectionHandler } from '../../ports/network.ts'
-import type { HostPort } from '../values.ts'
+import type { Connection, ConnectionHandler, Address } from '../../ports/network.ts'
 import { BareStore } from './bare-store.ts'
 import type { AckAfter } from './bare-store.ts'
 import { RESPONSE_CORRELATION_AT, responseTemplate, parseLayout } from './produce-frame.ts'
@@ -25,7 +24,7 @@ const CRC_FROM = 21
 
 /** A handle to a running bare server. */
 export interface BareServer {
-  readonly address: HostPort
+  readonly address: Address
   /** Whether segment writes use direct I/O. */
   readonly direct: boolean
   /** Resolves with the cause of a fatal error. */
@@ -43,7 +42,7 @@ interface Shared {
 /** Starts a bare server with its files in the new or empty directory `directory`. */
 export async function startBareServer(options: {
   readonly directory: string
-  readonly listen: HostPort
+  readonly listen: Address
   readonly ackAfter: AckAfter
 }): Promise<BareServer> {
   let fail: (error: Error) => void = () => undefined

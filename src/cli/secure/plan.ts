@@ -3,11 +3,11 @@
 import { isIP } from 'node:net'
 import { UsageError } from '../../base/errors.ts'
 import { isLoopback, isWildcard } from '../../peer/internal-listener.ts'
-import { hostPort, hostPortText } from '../values.ts'
-import type { HostPort } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
+import { hostPort } from '../host-port.ts'
 
 /** The address from which those of all listeners derive. */
-export interface Placed extends HostPort {
+export interface Placed extends Address {
   /** The addresses in the broker's settings file, which the operator may have changed. */
   readonly advertised?: Readonly<Partial<Record<Service, string | undefined>>>
 }
@@ -43,7 +43,7 @@ type Service = keyof typeof PORT_OFFSETS
 
 /** Returns the `HOST:PORT` of one of a broker's listeners. */
 export const addressOf = ({ host, port, advertised }: Placed, service: Service): string =>
-  advertised?.[service] ?? hostPortText({ host, port: port + PORT_OFFSETS[service] })
+  advertised?.[service] ?? addressText({ host, port: port + PORT_OFFSETS[service] })
 
 /** Returns the address of one listener on every broker. */
 export const bootstrapOf = (brokers: readonly Placed[], service: Service): string[] =>
@@ -113,7 +113,7 @@ function bindHost(host: string): string {
 /** Returns the settings that differ between brokers. */
 export function ownSettings(broker: PlannedBroker): Readonly<Record<string, string | number>> {
   const bound = { host: bindHost(broker.host), port: broker.port }
-  const listeners = (at: HostPort): string =>
+  const listeners = (at: Address): string =>
     `SASL_SSL://${addressOf(at, 'sasl')},SSL://${addressOf(at, 'mtls')}`
   return {
     'node.id': broker.id,

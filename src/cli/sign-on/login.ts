@@ -12,7 +12,7 @@ import { urlOf, withHttp } from '../client/http.ts'
 import { withClient } from '../commands/common.ts'
 import type { Io } from '../io.ts'
 import { hasCredentials, resolveFlags, type ClientFlags, type Target } from '../profile.ts'
-import { hostPortText } from '../values.ts'
+import { addressText } from '../../ports/network.ts'
 import { deviceFlow } from './device.ts'
 import { changeLogins, httpAddress, kafkaAddresses, readLogins, type SavedLogin } from './saved.ts'
 
@@ -82,7 +82,7 @@ async function acceptingBrokers(target: Target, { token }: Tokens, io: Io): Prom
   const { tls } = target.security
   try {
     if (hasBootstrap !== true) throw new UsageError('Add --bootstrap for all others')
-    if (!tls && !bootstrap.every((address) => isConfidential(`http://${hostPortText(address)}`))) {
+    if (!tls && !bootstrap.every((address) => isConfidential(`http://${addressText(address)}`))) {
       throw new UsageError('A Kafka port needs --tls or --tls-ca')
     }
     const login = () => Promise.resolve({ mechanism: 'OAUTHBEARER', token } as const)

@@ -7,7 +7,7 @@ import { dirname, resolve } from 'node:path'
 import type { SignOnSettings } from '../../../edge/sign-on/settings.ts'
 import { phaseOf, REFRESH_PAUSE_MS, type HeldTokens } from '../../../edge/sign-on/tokens.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { hostPortText, type HostPort } from '../values.ts'
+import { addressText, type Address } from '../../ports/network.ts'
 
 /** The holder of the lock makes two requests of up to ten seconds. */
 const LOCK_MS_MAX = 30_000
@@ -29,8 +29,8 @@ export interface SavedLogin {
 export const httpAddress = (url: string): string => new URL(url).href.replace(/\/+$/, '')
 
 /** Names Kafka ports. A login that was made with TLS is never sent without. */
-export const kafkaAddresses = (bootstrap: readonly HostPort[], tls: object | undefined): string[] =>
-  bootstrap.map((address) => `${tls ? 'SASL_SSL' : 'SASL_PLAINTEXT'}://${hostPortText(address)}`)
+export const kafkaAddresses = (bootstrap: readonly Address[], tls: object | undefined): string[] =>
+  bootstrap.map((address) => `${tls ? 'SASL_SSL' : 'SASL_PLAINTEXT'}://${addressText(address)}`)
 
 /** Returns null if the user has no home. */
 function pathOf(): string | null {

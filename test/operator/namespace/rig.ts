@@ -11,7 +11,7 @@ import type { Cluster } from '../../../src/cli/apply/model.ts'
 import { Client } from '../../../src/cli/client/client.ts'
 import type { Io } from '../../../src/cli/io.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { withRegistry } from '../../../src/services/schemas/commands/connection.ts'
+import { withRegistry } from '../../../src/cli/client/http.ts'
 import { Stage } from '../../cli/security/stage.ts'
 import { MemoryApi } from '../memory-api.ts'
 

@@ -14,7 +14,7 @@ import type { Io } from '../../io.ts'
 import { CheckFailedError } from '../../io.ts'
 import type { Row } from '../../output.ts'
 import { printFields } from '../../output.ts'
-import { hostPortText } from '../../values.ts'
+import { addressText } from '../../../ports/network.ts'
 import type { ListingFlags } from '../common.ts'
 import { withClient, withListing } from '../common.ts'
 import { brokerId, collapseInternal, printJson, printTable } from './shared.ts'
@@ -55,7 +55,7 @@ async function printProblems(io: Io, problems: readonly Problem[]): Promise<void
 function brokerRows(survey: Survey): Row[] {
   return brokerHealth(survey).map(({ broker, state, ...load }) => {
     const { id, endpoints, rack, host, draining } = broker
-    const address = endpoints[0] === undefined ? null : hostPortText(endpoints[0])
+    const address = endpoints[0] === undefined ? null : addressText(endpoints[0])
     const diskFull = survey.reports.get(id)?.disk.isFull ?? null
     return { id, address, rack, host, state, draining, diskFull, ...load }
   })

@@ -3,7 +3,8 @@ import { Option, type Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { ClientSecurity } from '../../../cli/client/connection.ts'
 import { resolveFlags, type Target } from '../../../cli/profile.ts'
-import { byteCount, hostPortText, position } from '../../../cli/values.ts'
+import { addressText } from '../../../ports/network.ts'
+import { byteCount, position } from '../../../cli/values.ts'
 import type { LinkCredentials, LinkOptions, LinkRequest } from '../ports/links.ts'
 
 /** The flags of `create`, `alter` and `reverse`, apart from the source's security. */
@@ -93,7 +94,7 @@ export async function definitionOf(
   const { topics, groups, share, acls, schemas, deletions, startTime, bandwidth } = flags
   const source = await sourceOf(flags)
   const all = {
-    from: flags.from ?? (source?.hasBootstrap ? source.bootstrap.map(hostPortText) : undefined),
+    from: flags.from ?? (source?.hasBootstrap ? source.bootstrap.map(addressText) : undefined),
     topics,
     groups: groups === false ? [] : groups,
     sharedTables: share,

@@ -5,7 +5,7 @@ import { UsageError } from '../../../base/errors.ts'
 import { withClient, withListing, type ListingFlags } from '../../../cli/commands/common.ts'
 import { confirm, type Io } from '../../../cli/io.ts'
 import { printRows } from '../../../cli/output.ts'
-import { hostPortText } from '../../../cli/values.ts'
+import { addressText } from '../../../ports/network.ts'
 import { listed } from '../core/status.ts'
 import type { LinkRequest } from '../ports/links.ts'
 import { cutOver, type CutoverFlags } from './cutover.ts'
@@ -148,7 +148,7 @@ function reverseCommand(io: Io): Command {
     .action(async (name: string, flags: Flags & { readonly here?: string[] }) => {
       const request = { action: 'reverse', name, ...(await definitionOf(flags)) } as const
       await withClient(flags, io, async (client) => {
-        const own = client.brokers.map(hostPortText)
+        const own = client.brokers.map(addressText)
         const { from } = request.options ?? {}
         if (flags.here && flags.from) throw new UsageError('--here excludes --from')
         // A profile of the new source names it, whichever cluster gets the request.

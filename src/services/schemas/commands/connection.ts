@@ -1,6 +1,4 @@
-// Connects the schema commands to the registry of a cluster, or to another registry.
-import { withTable, type TableFlags } from '../../../cli/client/http.ts'
-import type { Io } from '../../../cli/io.ts'
+// Sends requests to the schema registry of a cluster, or to another registry.
 import { StratalogError } from '../../../client/error.ts'
 import type { Transport } from '../../../client/transport.ts'
 
@@ -22,12 +20,12 @@ export const pathOf = (root: string, subject: string | undefined): string =>
 
 /** Returns the calls of a transport. A deletion is not repeated, because it would then fail. */
 export const callsOf =
-  (transport: Transport, io: Pick<Io, 'stopped'>): Call =>
+  (transport: Transport, { stopped }: { readonly stopped: AbortSignal }): Call =>
   (request, body) => {
     const [method = '', path = ''] = request.split(' ')
     return transport.json(path, {
       method,
-      signal: io.stopped,
+      signal: stopped,
       retriesMax: method === 'DELETE' ? 0 : 5,
       headers: { 'content-type': 'application/vnd.schemaregistry.v1+json' },
       ...(body && { body: JSON.stringify(body) }),
@@ -39,10 +37,3 @@ export function orNull(error: unknown): null {
   if (error instanceof StratalogError && error.status === 404) return null
   throw error
 }
-
-/** Runs `work` against the cluster that the flags name. */
-export const withRegistry = <T>(
-  flags: TableFlags,
-  io: Io,
-  work: (call: Call) => Promise<T>,
-): Promise<T> => withTable('', flags, io, ({ transport }) => work(callsOf(transport, io)))
