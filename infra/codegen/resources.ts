@@ -9,7 +9,7 @@ import {
   KINDS,
   SPECS,
   versionsOf,
-} from '../../src/cli/apply/kinds.ts'
+} from '../../src/manage/apply/kinds.ts'
 import { OWN_FIELDS } from '../operator/cluster/spec.ts'
 
 function jsonSchemaOf(shape: z.ZodType): object {

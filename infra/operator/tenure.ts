@@ -1,7 +1,7 @@
 // Lets one installation of the operator serve a namespace. Two would restart brokers at the same
 // time, and undo each other's templates. The first records its name on the namespace's clusters,
 // and any other only reports that.
-import { GROUP } from '../../src/cli/apply/kinds.ts'
+import { GROUP } from '../../src/manage/apply/kinds.ts'
 import { STRATALOG, type Context } from './cluster/spec.ts'
 import { byAge, type KubeObject } from './kube.ts'
 import type { Pass } from './loops.ts'

@@ -3,7 +3,7 @@
 import { redactName } from '../base/redact.ts'
 import { UsageError } from '../base/errors.ts'
 import { parseBytes } from '../base/units.ts'
-import type { Position } from './client/offsets.ts'
+import type { Position } from '../manage/client/records/offsets.ts'
 
 /** Parses an integer in `[min, max]`. */
 export function wholeNumber(

@@ -5,7 +5,7 @@ import { access, readFile } from 'node:fs/promises'
 import { OperatingError, UsageError } from '../base/errors.ts'
 import type { ParsedSettingsFile } from '../config/settings-file.ts'
 import type { Services } from './services.ts'
-import { reasonFor } from './text-files.ts'
+import { reasonFor } from '../manage/text-files.ts'
 
 /** The production services. */
 export const services: Services = {

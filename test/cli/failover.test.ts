@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { Client } from '../../src/cli/client/client.ts'
+import { Client } from '../../src/manage/client/client.ts'
 import type { FakeCluster, FakePartition } from './fake-cluster.ts'
 import { startCluster } from './fake-handlers.ts'
 import { runCli } from './harness.ts'

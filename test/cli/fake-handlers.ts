@@ -1,7 +1,7 @@
 // The request handlers of the fake cluster, one per API. The cluster holds all state.
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import * as apis from '../../src/cli/client/apis.ts'
-import type { Operation } from '../../src/cli/client/apis.ts'
+import * as apis from '../../src/manage/client/apis.ts'
+import type { Operation } from '../../src/manage/client/apis.ts'
 import { maxTimestamp, nextOffset } from '../../src/record/header.ts'
 import type { Input } from '../../src/wire/schema.ts'
 import { FakeCluster } from './fake-cluster.ts'

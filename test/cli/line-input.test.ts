@@ -1,9 +1,9 @@
 // Tests how each mode of --lines handles encodings, line endings and chunk boundaries.
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
-import type { LINE_KINDS } from '../../src/cli/line-input.ts'
-import { lineInput } from '../../src/cli/line-input.ts'
-import { forEachLine } from '../../src/cli/lines.ts'
+import type { LINE_KINDS } from '../../src/cli/records/line-input.ts'
+import { lineInput } from '../../src/cli/records/line-input.ts'
+import { forEachLine } from '../../src/cli/records/lines.ts'
 import { runCli } from './harness.ts'
 
 type Kind = (typeof LINE_KINDS)[number]

@@ -3,7 +3,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, test } from 'vitest'
 import { Arrivals, orAborted } from '../../src/flow/arrivals.ts'
-import { forEachLine } from '../../src/cli/lines.ts'
+import { forEachLine } from '../../src/cli/records/lines.ts'
 
 setFlagsFromString('--expose-gc')
 const collect = runInNewContext('gc') as () => void

@@ -10,7 +10,7 @@ import type { Placed } from '../../infra/operator/cluster/members.ts'
 import { restingVerdict, take } from '../../infra/operator/cluster/reconcile.ts'
 import type { Stratalog } from '../../infra/operator/cluster/spec.ts'
 import { core, Kube } from '../../infra/operator/kube.ts'
-import { Client } from '../../src/cli/client/client.ts'
+import { Client } from '../../src/manage/client/client.ts'
 import { type RunningBroker, startBroker } from '../../src/main.ts'
 import { runCli } from '../cli/harness.ts'
 

@@ -10,7 +10,7 @@ import { STRATALOG } from '../../infra/operator/cluster/spec.ts'
 import { Kube, secretData, secretText, type Settings } from '../../infra/operator/kube.ts'
 import { resourcesPass } from '../../infra/operator/resources/reconcile.ts'
 import type { Reported } from '../../infra/operator/status.ts'
-import { Client } from '../../src/cli/client/client.ts'
+import { Client } from '../../src/manage/client/client.ts'
 import { APP, BROKERS, GATEWAY, PATIENT, Site } from '../cli/security/ca/site.ts'
 import { MemoryApi } from './memory-api.ts'
 

@@ -1,6 +1,6 @@
 // An API server in memory, with versions, merge patches and finalizers.
 import { type Api, ApiError, type KubeObject } from '../../infra/operator/kube.ts'
-import { isRecord } from '../../src/cli/apply/resource.ts'
+import { isRecord } from '../../src/manage/apply/resource.ts'
 
 function merge(base: unknown, patch: unknown): unknown {
   if (!isRecord(patch)) return patch

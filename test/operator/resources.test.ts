@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { core, secretText } from '../../infra/operator/kube.ts'
 import type { Reported } from '../../infra/operator/status.ts'
-import { DRIVERS } from '../../src/cli/apply/drivers/all.ts'
+import { DRIVERS } from '../../src/manage/apply/drivers/all.ts'
 import { resource, rule } from '../cli/apply/samples.ts'
 import { api, create, DELETES, demandLead, inCluster, kube, named } from './namespace/rig.ts'
 import { pass, POLICY, settled, stage, useRig } from './namespace/rig.ts'

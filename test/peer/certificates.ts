@@ -1,7 +1,7 @@
 // Generates short-lived test certificates.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { issueCertificate } from '../../src/cli/secure/certificates.ts'
+import { issueCertificate } from '../../src/manage/secure/certificates.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -1,9 +1,9 @@
 // A user of a cluster, with the command line, the HTTP client and Kafka's protocol. It knows
 // neither the simulator nor processes, so a row runs on both. It remembers all that it is told.
 import { fail } from 'node:assert'
-import { Client } from '../../src/cli/client/client.ts'
-import type { ClientSecurity } from '../../src/cli/client/connection.ts'
-import { retrying } from '../../src/cli/client/retry.ts'
+import { Client } from '../../src/manage/client/client.ts'
+import type { ClientSecurity } from '../../src/manage/client/connection.ts'
+import { retrying } from '../../src/manage/client/retry.ts'
 import type { Services } from '../../src/cli/services.ts'
 import type { Address } from '../../src/ports/network.ts'
 import { connect, type ConnectOptions, type Log, type LogRecord } from '../../src/client/client.ts'

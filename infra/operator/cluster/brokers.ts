@@ -1,9 +1,9 @@
 // Observes a cluster with the code of `cluster maintenance-check`, and changes its feature levels.
-import { operation } from '../../../src/cli/client/apis.ts'
-import type { Client } from '../../../src/cli/client/client.ts'
-import { clusterMetadata, surveyCluster } from '../../../src/cli/client/cluster.ts'
-import { check } from '../../../src/cli/client/retry.ts'
-import { alterSettings, brokerSettings } from '../../../src/cli/client/topics.ts'
+import { operation } from '../../../src/manage/client/apis.ts'
+import type { Client } from '../../../src/manage/client/client.ts'
+import { clusterMetadata, surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
+import { check } from '../../../src/manage/client/retry.ts'
+import { alterSettings, brokerSettings } from '../../../src/manage/client/admin/topics.ts'
 import { finalizeFeatures } from '../../../src/cluster/decide/features.ts'
 import type { PartitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import {

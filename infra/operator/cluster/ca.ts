@@ -1,11 +1,11 @@
 // Replaces a cluster's CAs in the steps of `secure replace-ca`. An annotation asks for each step,
 // because only the owner knows when the applications have loaded their Secrets. This file changes
 // only the authority's Secret, in one write. The other Secrets and the pods follow it.
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { authorityFiles, CA_KINDS, checkOrder } from '../../../src/cli/secure/ca-steps.ts'
-import { isIssuedBy, trusts, withTrust } from '../../../src/cli/secure/ca-steps.ts'
-import type { Replacement } from '../../../src/cli/secure/ca-steps.ts'
-import { createCa } from '../../../src/cli/secure/folder.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
+import { authorityFiles, CA_KINDS, checkOrder } from '../../../src/manage/secure/ca-steps.ts'
+import { isIssuedBy, trusts, withTrust } from '../../../src/manage/secure/ca-steps.ts'
+import type { Replacement } from '../../../src/manage/secure/ca-steps.ts'
+import { createCa } from '../../../src/manage/secure/folder.ts'
 import { isOwnedBy, orAbsent, secretData, secretText, type KubeObject } from '../kube.ts'
 import { typesOf } from '../resources/reconcile.ts'
 import type { Verdict } from '../status.ts'

@@ -3,7 +3,7 @@
 // A backup keeps annotations, but each restored object gets a new uid. An annotation with the
 // object's own uid therefore tells the original from a copy. Claims have no owner, because
 // Kubernetes would delete a restored claim whose owner's uid is gone.
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
 import { isOwnedBy, orAbsent, orNone, type Kube, type KubeObject } from '../kube.ts'
 import { holdRights, isHeld, setFinalizer } from '../resources/finalizers.ts'
 import { creatorOf, SECRET } from './keys.ts'

@@ -3,7 +3,7 @@
 // Kubernetes removes a field that the spec has dropped only if no other manager owns it. The
 // operator therefore first inherits the fields of those who wrote the whole object before it: Helm,
 // an older operator, or the tool that restored a backup.
-import { isRecord } from '../../../src/cli/apply/resource.ts'
+import { isRecord } from '../../../src/manage/apply/resource.ts'
 import { ApiError, MANAGER, type Kube, type KubeObject, type Ownership } from '../kube.ts'
 
 /** The manager of the operator's other writes, which Kubernetes takes from the user agent. */

@@ -4,7 +4,7 @@ import { createHash, X509Certificate } from 'node:crypto'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
 import {
   certifiedNames,
   isIssuedBy,
@@ -12,11 +12,11 @@ import {
   REPLACEMENT_FILE,
   TRUSTSTORES,
   type Replacement,
-} from '../../../src/cli/secure/ca-steps.ts'
-import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
-import { createFolder, credentialsFile, issue } from '../../../src/cli/secure/folder.ts'
-import { parseCertifiedName, planBrokers } from '../../../src/cli/secure/plan.ts'
-import { randomSecret } from '../../../src/cli/secure/private-files.ts'
+} from '../../../src/manage/secure/ca-steps.ts'
+import type { KeyedCertificate } from '../../../src/manage/secure/certificates.ts'
+import { createFolder, credentialsFile, issue } from '../../../src/manage/secure/folder.ts'
+import { parseCertifiedName, planBrokers } from '../../../src/manage/secure/plan.ts'
+import { randomSecret } from '../../../src/manage/secure/private-files.ts'
 import { core, secretData, secretText, type Kube, type KubeObject } from '../kube.ts'
 import { announce } from '../status.ts'
 import { countOf, hostOf, secretsOf, type Context, type Stratalog } from './spec.ts'

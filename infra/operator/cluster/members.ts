@@ -1,7 +1,7 @@
 // Observes the pod and the volume of each broker. Both are matched by name, never by the labels of
 // the newest template.
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { isAnnotated } from '../../../src/cli/apply/resource.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
+import { isAnnotated } from '../../../src/manage/apply/resource.ts'
 import { stateOf, type Pod } from '../../helm/stratalog/scripts/pod-state.ts'
 import { bytesOf, core, Kube, type KubeObject } from '../kube.ts'
 import type { Member } from './decide.ts'

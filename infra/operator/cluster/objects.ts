@@ -3,7 +3,7 @@
 //
 // The API server adds defaults to what it stores, and other controllers add fields. An object
 // therefore counts as applied while the operator still owns all fields of its last write.
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
 import { ApiError, bytesOf, core, isOwnedBy, orAbsent, referenceTo } from '../kube.ts'
 import type { KubeObject, Type } from '../kube.ts'
 import { render } from './chart.ts'

@@ -1,11 +1,11 @@
 // Keeps one login to a cluster, as the administrator of its Secret. A new connection for each pass
 // would fill the audit log.
 import { parse } from 'yaml'
-import type { Cluster } from '../../../src/cli/apply/model.ts'
-import { Client } from '../../../src/cli/client/client.ts'
+import type { Cluster } from '../../../src/manage/apply/model.ts'
+import { Client } from '../../../src/manage/client/client.ts'
 import { Transport } from '../../../src/client/transport.ts'
 import { trustingFetch } from '../../../src/platform/http/trusting-fetch.ts'
-import { callsOf } from '../../../src/services/schemas/commands/connection.ts'
+import { callsOf } from '../../../src/manage/client/admin/registry.ts'
 import { secretText } from '../kube.ts'
 import { needSecret } from './keys.ts'
 import { hostOf, secretsOf, type Context, type Stratalog } from './spec.ts'

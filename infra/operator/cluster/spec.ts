@@ -1,6 +1,6 @@
 // The `Stratalog` resource. Its spec is the values of the brokers' chart, plus OWN_FIELDS. The
 // types name only the fields that the operator itself reads.
-import { API_VERSION } from '../../../src/cli/apply/kinds.ts'
+import { API_VERSION } from '../../../src/manage/apply/kinds.ts'
 import type { Kube, Settings, Type } from '../kube.ts'
 import type { Reported } from '../status.ts'
 

@@ -1,7 +1,7 @@
 // Sets and removes finalizers. Only a resource that deletes its data has one. A deleted namespace
 // takes the operator's Role with it, so the operator also holds the binding that lets it remove
 // them: from before the first finalizer until after the last.
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
 import type { Context } from '../cluster/spec.ts'
 import { orAbsent, type Kube, type KubeObject } from '../kube.ts'
 

@@ -1,8 +1,8 @@
 // Finds the items for which a driver throws. Drivers work in bulk, so one item can fail a call for
 // all. The call is then repeated on halves, and the pass starts again without the culprits. A run
 // may stop at any point, so that is safe after a write too.
-import { DRIVERS, labelOf } from '../../../src/cli/apply/drivers/all.ts'
-import type { Change, Cluster, Driver, Named, Type } from '../../../src/cli/apply/model.ts'
+import { DRIVERS, labelOf } from '../../../src/manage/apply/drivers/all.ts'
+import type { Change, Cluster, Driver, Named, Type } from '../../../src/manage/apply/model.ts'
 import { failure } from '../status.ts'
 
 /** After this long, the items that are still in doubt fail together. */

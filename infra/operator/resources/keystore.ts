@@ -3,7 +3,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { BmpString, OctetString } from 'asn1js'
 import * as pki from 'pkijs'
-import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
+import type { KeyedCertificate } from '../../../src/manage/secure/certificates.ts'
 
 const KEY_BAG = '1.2.840.113549.1.12.10.1.2'
 const CERTIFICATE_BAG = '1.2.840.113549.1.12.10.1.3'

@@ -5,11 +5,11 @@
 //
 // A restore from the bucket brings back access without its claims. The list then has an entry
 // `Access/PRINCIPAL` until all of that principal's access is declared again.
-import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
-import { aclOf, memberOf } from '../../../src/cli/apply/drivers/rights.ts'
-import { GROUP } from '../../../src/cli/apply/kinds.ts'
-import { readLedger } from '../../../src/cli/apply/ledger.ts'
-import { keyOf, type Claim, type State } from '../../../src/cli/apply/model.ts'
+import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import { aclOf, memberOf } from '../../../src/manage/apply/drivers/rights.ts'
+import { GROUP } from '../../../src/manage/apply/kinds.ts'
+import { readLedger } from '../../../src/manage/apply/ledger.ts'
+import { keyOf, type Claim, type State } from '../../../src/manage/apply/model.ts'
 import { userPrincipal } from '../../../src/security/identity.ts'
 import { restoresOf } from '../cluster/custody.ts'
 import { creatorOf, SECRET } from '../cluster/keys.ts'

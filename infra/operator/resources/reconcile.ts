@@ -6,8 +6,8 @@ import {
   KINDS,
   STRIMZI_GROUP,
   versionsOf,
-} from '../../../src/cli/apply/kinds.ts'
-import { clusterOf } from '../../../src/cli/apply/resource.ts'
+} from '../../../src/manage/apply/kinds.ts'
+import { clusterOf } from '../../../src/manage/apply/resource.ts'
 import { Session } from '../cluster/session.ts'
 import { STRATALOG, type Context, type Stratalog } from '../cluster/spec.ts'
 import { byAge, core, Kube, orAbsent, type Settings, type Type } from '../kube.ts'

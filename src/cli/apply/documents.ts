@@ -2,7 +2,7 @@
 // `kubectl get` prints them, are unpacked.
 import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml'
 import type { Document } from 'yaml'
-import { isRecord, type Fault, type Origin, type Path } from './resource.ts'
+import { isRecord, type Fault, type Origin, type Path } from '../../manage/apply/resource.ts'
 
 /** The uses of one anchor, weighted by its own aliases. It stops an exponential expansion. */
 const ALIASES_MAX = 100_000

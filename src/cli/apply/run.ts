@@ -4,27 +4,39 @@ import pc from 'picocolors'
 import { stringify } from 'yaml'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { REGISTRY_SETTING } from '../../cluster/topic-name.ts'
-import { withRegistry } from '../client/http.ts'
-import { revokedSubjects } from '../client/access.ts'
+import { withRegistry } from '../http.ts'
+import { revokedSubjects } from '../../manage/client/admin/access.ts'
 import { withClient, type ListingFlags } from '../commands/common.ts'
 import { CheckFailedError, confirm, type Io } from '../io.ts'
 import { resolveTarget } from '../profile.ts'
-import { commandLine } from '../shell.ts'
+import { commandLine } from '../../manage/shell.ts'
 import { oneOf } from '../values.ts'
-import { isGrant } from './diff.ts'
-import { DRIVERS, labelOf } from './drivers/all.ts'
-import { readCopies } from './drivers/links.ts'
-import { isDeny } from './drivers/rights.ts'
-import { caveatsOf, documentsOf, withoutMirrors } from './export.ts'
-import { readFiles, type FileSet } from './input/files.ts'
-import { fileSources, selects } from './input/secrets.ts'
-import { OWNER_FILE, Owners, type SetFlags } from './input/sets.ts'
-import { readLedger } from './ledger.ts'
-import { StalePlanError } from './lock.ts'
-import { CREATED, type Change, type Cluster, type Edit, type State } from './model.ts'
-import { makePlan, type Options, type Plan } from './plan.ts'
-import { clusterOf, faultText, isPaused, type Fault, type Resource } from './resource.ts'
-import { carryOut } from './write.ts'
+import { isGrant } from '../../manage/apply/diff.ts'
+import { DRIVERS, labelOf } from '../../manage/apply/drivers/all.ts'
+import { readCopies } from '../../manage/apply/drivers/links.ts'
+import { isDeny } from '../../manage/apply/drivers/rights.ts'
+import { caveatsOf, documentsOf, withoutMirrors } from '../../manage/apply/export.ts'
+import { readFiles, type FileSet } from './files.ts'
+import { fileSources, selects } from './secrets.ts'
+import { OWNER_FILE, Owners, type SetFlags } from './sets.ts'
+import { readLedger } from '../../manage/apply/ledger.ts'
+import { StalePlanError } from '../../manage/apply/lock.ts'
+import {
+  CREATED,
+  type Change,
+  type Cluster,
+  type Edit,
+  type State,
+} from '../../manage/apply/model.ts'
+import { makePlan, type Options, type Plan } from '../../manage/apply/plan.ts'
+import {
+  clusterOf,
+  faultText,
+  isPaused,
+  type Fault,
+  type Resource,
+} from '../../manage/apply/resource.ts'
+import { carryOut } from '../../manage/apply/write.ts'
 
 /** The flags of `apply`. */
 export interface ApplyFlags extends ListingFlags, SetFlags {

@@ -2,7 +2,7 @@
 import { Command } from 'commander'
 import type { ApplyFlags } from '../apply/run.ts'
 import type { Io } from '../io.ts'
-import { CREATED } from '../apply/model.ts'
+import { CREATED } from '../../manage/apply/model.ts'
 import { collect, urlOption, withListing, type ListingFlags } from './common.ts'
 
 /** The `apply` command. */

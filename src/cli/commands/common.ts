@@ -1,7 +1,7 @@
 // Flags and helpers that several commands share, including the lifecycle of the Kafka client.
 import { Help, Option } from 'commander'
 import type { Command } from 'commander'
-import type { Client } from '../client/client.ts'
+import type { Client } from '../../manage/client/client.ts'
 import type { Io } from '../io.ts'
 import type { ClientFlags, Target } from '../profile.ts'
 
@@ -78,7 +78,7 @@ export async function withClient<Result>(
 ): Promise<Result> {
   const { resolveTarget } = await import('../profile.ts')
   const { bootstrap, security } = 'security' in flags ? flags : await resolveTarget(flags)
-  const { Client } = await import('../client/client.ts')
+  const { Client } = await import('../../manage/client/client.ts')
   let wasThrottled = false
   const onThrottle = (): void => {
     if (!wasThrottled) void io.err.write('note: a quota is slowing this client down\n')

@@ -5,21 +5,21 @@ import { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import { findGroup } from '../../services/groups/commands/describe.ts'
 import type { RegistryClient } from '../../services/schemas/commands/lookup.ts'
-import type { Client } from '../client/client.ts'
-import { fetchRecords, type Fetched } from '../client/fetcher.ts'
+import type { Client } from '../../manage/client/client.ts'
+import { fetchRecords, type Fetched } from '../../manage/client/records/fetcher.ts'
 import {
   committedOffsets,
   commitOnExit,
   resolvePosition,
   type Position,
-} from '../client/offsets.ts'
-import type { IsolationName } from '../client/offsets.ts'
+} from '../../manage/client/records/offsets.ts'
+import type { IsolationName } from '../../manage/client/records/offsets.ts'
 import type { Io } from '../io.ts'
 import { startProgress } from '../output.ts'
 import { resolveTarget } from '../profile.ts'
-import { FORMATS, RecordPrinter } from '../record-printer.ts'
+import { FORMATS, RecordPrinter } from '../records/record-printer.ts'
 import type { Services } from '../services.ts'
-import { StallMonitor } from '../stall-monitor.ts'
+import { StallMonitor } from '../records/stall-monitor.ts'
 import { oneOf, position, wholeNumber } from '../values.ts'
 import { urlOption, withBootstrap, withClient } from './common.ts'
 import type { ClientFlags } from './common.ts'

@@ -8,7 +8,7 @@ import { hasKeyHeader } from '../../log/encrypted/file-keys.ts'
 import { isChunk } from '../../tier/encryption/chunks.ts'
 import type { Io } from '../io.ts'
 import type { DumpOptions, DumpRow, FileDecoder, Services } from '../services.ts'
-import { reasonFor } from '../text-files.ts'
+import { reasonFor } from '../../manage/text-files.ts'
 
 const HEAD_BYTES = 4096
 

@@ -7,7 +7,7 @@ import { MiB } from '../../base/units.ts'
 import type { Io } from '../io.ts'
 import type { Services } from '../services.ts'
 import { addressText } from '../../ports/network.ts'
-import { hostPort } from '../host-port.ts'
+import { hostPort } from '../../manage/host-port.ts'
 import { byteCount } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 

@@ -9,7 +9,7 @@ import { UsageError } from '../../base/errors.ts'
 import type { Io } from '../io.ts'
 import { printFields } from '../output.ts'
 import { addressText } from '../../ports/network.ts'
-import { hostPort } from '../host-port.ts'
+import { hostPort } from '../../manage/host-port.ts'
 import { oneOf, wholeNumber } from '../values.ts'
 import { waitForStop } from './common.ts'
 

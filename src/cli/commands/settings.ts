@@ -3,9 +3,14 @@
 // which the user lacks the rights is skipped.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Client } from '../client/client.ts'
-import { alterSettings, brokerSettings, groupSettings, topicSettings } from '../client/topics.ts'
-import type { SettingsChange, TopicSetting } from '../client/topics.ts'
+import type { Client } from '../../manage/client/client.ts'
+import {
+  alterSettings,
+  brokerSettings,
+  groupSettings,
+  topicSettings,
+} from '../../manage/client/admin/topics.ts'
+import type { SettingsChange, TopicSetting } from '../../manage/client/admin/topics.ts'
 import type { Io } from '../io.ts'
 
 const DLQ = 'errors.deadletterqueue.'

@@ -7,7 +7,7 @@ import { followSupervisor } from '../cores/lifeline.ts'
 import type { Io } from '../io.ts'
 import type { PeerAddress, RunningBroker, Services, StartOptions } from '../services.ts'
 import { addressText } from '../../ports/network.ts'
-import { hostPort } from '../host-port.ts'
+import { hostPort } from '../../manage/host-port.ts'
 import { keyValue, wholeNumber } from '../values.ts'
 import { collect, waitForStop } from './common.ts'
 

@@ -7,11 +7,11 @@ import { Transport } from '../../client/transport.ts'
 import type { TopicCost } from '../../ports/admin/topics.ts'
 import { ICEBERG_STATUS, rebuildCommand } from '../../services/iceberg/commands/rebuild.ts'
 import { ClusterAction } from '../../wire/cluster-admin.ts'
-import type { Client } from '../client/client.ts'
-import { requestAction } from '../client/cluster.ts'
-import { withHttp, withUrl } from '../client/http.ts'
-import { resolvePosition } from '../client/offsets.ts'
-import { isRetriable } from '../client/retry.ts'
+import type { Client } from '../../manage/client/client.ts'
+import { requestAction } from '../../manage/client/admin/cluster.ts'
+import { withHttp, withUrl } from '../http.ts'
+import { resolvePosition } from '../../manage/client/records/offsets.ts'
+import { isRetriable } from '../../manage/client/retry.ts'
 import {
   addPartitions,
   createTopic,
@@ -19,8 +19,8 @@ import {
   describeTopic,
   listTopics,
   topicSettings,
-} from '../client/topics.ts'
-import type { TopicSetting } from '../client/topics.ts'
+} from '../../manage/client/admin/topics.ts'
+import type { TopicSetting } from '../../manage/client/admin/topics.ts'
 import type { Io } from '../io.ts'
 import { megabytes, printFields, printRows, printStatus } from '../output.ts'
 import type { Row } from '../output.ts'

@@ -1,6 +1,6 @@
 // The commands that sign a person in and out. They load their code only when they run.
 import { Command } from 'commander'
-import { httpUrlOption } from '../client/http.ts'
+import { httpUrlOption } from '../http.ts'
 import { withBootstrap, type ClientFlags } from '../commands/common.ts'
 import type { Io } from '../io.ts'
 

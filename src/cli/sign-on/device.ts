@@ -3,7 +3,7 @@ import * as oauth from 'oauth4webapi'
 import { explain, printable, tokensOf, type Provider } from '../../../edge/sign-on/provider.ts'
 import type { Tokens } from '../../../edge/sign-on/tokens.ts'
 import { OperatingError } from '../../base/errors.ts'
-import { pause } from '../client/retry.ts'
+import { pause } from '../../manage/client/retry.ts'
 import type { Io } from '../io.ts'
 
 /** The default interval of polls, and its increase after `slow_down` or an outage. */

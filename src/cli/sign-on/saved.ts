@@ -64,7 +64,7 @@ export async function changeLogins(
 ): Promise<SavedLogin[]> {
   const path = pathOf()
   if (path === null) throw new OperatingError('refused', 'Cannot save a login: set HOME')
-  const { replaceFile } = await import('../secure/private-files.ts')
+  const { replaceFile } = await import('../../manage/secure/private-files.ts')
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const release = await lock(`${path}.lock`)
   try {

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import * as tls from 'node:tls'
 import { openKms } from '../../../adapters/kms/open.ts'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
-import { dial } from '../../../src/cli/client/dial.ts'
+import { dial } from '../../../src/manage/client/dial.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AZURE_STORAGE_KEY: 'a2V5' }

@@ -7,7 +7,7 @@ import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
 import { createServer } from 'node:tls'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
+import type { KeyedCertificate } from '../../../src/manage/secure/certificates.ts'
 import { authority, DAY_MS, Folder, forgedVersion1 } from '../../security/tls/support.ts'
 import { HOST, issue, parsed, signed } from '../../security/tls/support.ts'
 

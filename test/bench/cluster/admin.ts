@@ -2,8 +2,8 @@
 // broker, so the benchmark assigns each topic's leader itself.
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import * as apis from '../../../src/cli/client/apis.ts'
-import { Client } from '../../../src/cli/client/client.ts'
+import * as apis from '../../../src/manage/client/apis.ts'
+import { Client } from '../../../src/manage/client/client.ts'
 import { batchOf } from '../../broker/harness.ts'
 import { sleep } from '../process.ts'
 

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
-import { Client } from '../../../src/cli/client/client.ts'
+import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import { Client } from '../../../src/manage/client/client.ts'
 import { Stage } from '../security/stage.ts'
 import { GUIDE, LINK, resource, rule } from './samples.ts'
 

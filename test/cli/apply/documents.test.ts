@@ -3,8 +3,8 @@ import { Ajv } from 'ajv'
 import { expect, test } from 'vitest'
 import { GENERATED } from '../../../infra/codegen/resources.ts'
 import { parseDocuments } from '../../../src/cli/apply/documents.ts'
-import { wantedBy } from '../../../src/cli/apply/items.ts'
-import { faultText, type Resource, resourceOf } from '../../../src/cli/apply/resource.ts'
+import { wantedBy } from '../../../src/manage/apply/items.ts'
+import { faultText, type Resource, resourceOf } from '../../../src/manage/apply/resource.ts'
 import { GUIDE, resource, rule } from './samples.ts'
 
 const fixed = () => Promise.resolve('text')

@@ -1,9 +1,9 @@
 // Moves between random sets of rights, and checks every point at which a run can stop.
 import { expect, test } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
-import { aclOf } from '../../../src/cli/apply/drivers/rights.ts'
-import type { Change, Item, State } from '../../../src/cli/apply/model.ts'
-import { stagesOf } from '../../../src/cli/apply/order.ts'
+import { aclOf } from '../../../src/manage/apply/drivers/rights.ts'
+import type { Change, Item, State } from '../../../src/manage/apply/model.ts'
+import { stagesOf } from '../../../src/manage/apply/order.ts'
 import { Permission } from '../../../src/security/acl/acl.ts'
 import { loadMutant } from '../../mutants/load.ts'
 
@@ -80,7 +80,7 @@ test.each([
   ["return 'late member'", "return '+member'"],
   ['if (waits(principal))', 'if (false)'],
 ])('the search finds an order without %s', async (find, replace) => {
-  const file = 'src/cli/apply/order.ts'
+  const file = 'src/manage/apply/order.ts'
   const mutant = await loadMutant<{ stagesOf: typeof stagesOf }>(file, [{ file, find, replace }])
   expect(search(mutant.stagesOf)).not.toBeNull()
 })

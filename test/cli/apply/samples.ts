@@ -1,7 +1,7 @@
 // Builds the text of resources. The guide's examples cover every kind.
 import { readFileSync } from 'node:fs'
 import { stringify } from 'yaml'
-import { type Kind, versionsOf } from '../../../src/cli/apply/kinds.ts'
+import { type Kind, versionsOf } from '../../../src/manage/apply/kinds.ts'
 import { fencedBlocks } from '../../readme.ts'
 
 const examples = (word: string): string =>

@@ -1,8 +1,8 @@
 // Tests `user`, `acl`, `role`, `quota` and `token` by their effect on a secure broker.
 import { statSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { metadata, produce } from '../../../src/cli/client/apis.ts'
-import { Client } from '../../../src/cli/client/client.ts'
+import { metadata, produce } from '../../../src/manage/client/apis.ts'
+import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { Stage } from './stage.ts'
 

@@ -5,10 +5,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createServer } from 'node:tls'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { metadata } from '../../../src/cli/client/apis.ts'
-import { BrokerConnection } from '../../../src/cli/client/connection.ts'
+import { metadata } from '../../../src/manage/client/apis.ts'
+import { BrokerConnection } from '../../../src/manage/client/connection.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { type CertificateRequest, issueCertificate } from '../../../src/cli/secure/certificates.ts'
+import {
+  type CertificateRequest,
+  issueCertificate,
+} from '../../../src/manage/secure/certificates.ts'
 import { Stage } from './stage.ts'
 
 const HOUR_MS = 3_600_000

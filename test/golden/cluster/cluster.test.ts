@@ -2,8 +2,8 @@
 // and setting, and that no replica counts as damaged. make.ts generates the files.
 import { afterEach, describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
-import { Client } from '../../../src/cli/client/client.ts'
-import { surveyCluster } from '../../../src/cli/client/cluster.ts'
+import { Client } from '../../../src/manage/client/client.ts'
+import { surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
 import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import { batchOf, type Caller } from '../../broker/harness.ts'
 import { produce } from '../../broker/requests.ts'

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, openSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { commandLine } from '../../../src/cli/shell.ts'
+import { commandLine } from '../../../src/manage/shell.ts'
 import { addressOf, onHost } from '../cluster/network.ts'
 import { type Image, run } from './image.ts'
 

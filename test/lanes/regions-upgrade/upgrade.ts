@@ -2,7 +2,7 @@
 // first, and then the east. Every link must go on after each step, and then come home with all
 // records and without a right that was revoked.
 import { deepStrictEqual } from 'node:assert'
-import { Client } from '../../../src/cli/client/client.ts'
+import { Client } from '../../../src/manage/client/client.ts'
 import { requestLink } from '../../../src/services/links/commands/requests.ts'
 import type { LinkRequest, LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { Client as RawClient, batchOf } from '../../broker/harness.ts'

@@ -1,8 +1,8 @@
 // One resource fails, and the same pass still creates, changes and revokes for all others.
 import { expect, test, vi } from 'vitest'
 import { ApiError } from '../../../infra/operator/kube.ts'
-import { DRIVERS } from '../../../src/cli/apply/drivers/all.ts'
-import type { Type } from '../../../src/cli/apply/model.ts'
+import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import type { Type } from '../../../src/manage/apply/model.ts'
 import { rule } from '../../cli/apply/samples.ts'
 import { api, create, DELETES, get, kube, logsIn, pass, stage, useRig, verdict } from './rig.ts'
 

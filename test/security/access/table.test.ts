@@ -3,9 +3,9 @@
 // description, so a new one fails here until it has a row.
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
-import { metadata } from '../../../src/cli/client/apis.ts'
-import { BrokerConnection } from '../../../src/cli/client/connection.ts'
-import { alterUserScramCredentials } from '../../../src/cli/client/security-apis.ts'
+import { metadata } from '../../../src/manage/client/apis.ts'
+import { BrokerConnection } from '../../../src/manage/client/connection.ts'
+import { alterUserScramCredentials } from '../../../src/manage/client/security-apis.ts'
 import { brokerSetting } from '../../../src/config/broker-settings.ts'
 import { bearer, statusOf, type Credentials, type Door } from '../../edge/secured/stage.ts'
 import { BROKERS, HEAD, MECHANISMS, Site, authFor, tokensOf, type Credential } from './site.ts'

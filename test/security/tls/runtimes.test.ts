@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers'
 import * as tls from 'node:tls'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
-import type { KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
+import type { KeyedCertificate } from '../../../src/manage/secure/certificates.ts'
 import { DAY_MS, Folder, HOST, authority, exchange, forgedVersion1, issue } from './support.ts'
 
 const ca = await issue('ca', null)

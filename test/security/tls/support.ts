@@ -5,8 +5,11 @@ import type { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { BasicConstraints, Certificate, Extension, id_BasicConstraints } from 'pkijs'
-import type { CertificateRequest, KeyedCertificate } from '../../../src/cli/secure/certificates.ts'
-import { issueCertificate } from '../../../src/cli/secure/certificates.ts'
+import type {
+  CertificateRequest,
+  KeyedCertificate,
+} from '../../../src/manage/secure/certificates.ts'
+import { issueCertificate } from '../../../src/manage/secure/certificates.ts'
 
 export const HOST = '127.0.0.1'
 export const DAY_MS = 86_400_000

@@ -5,8 +5,9 @@ import { join } from 'node:path'
 
 const SOURCE = join(import.meta.dirname, '../../../src')
 const FILES = [
-  'cli/{apply,client,commands}/**/*.ts',
-  'cli/profile.ts',
+  'cli/{apply,commands}/**/*.ts',
+  'cli/{http,profile}.ts',
+  'manage/{apply,client}/**/*.ts',
   'platform/http/trusting-fetch.ts',
   'services/*/commands/*.ts',
 ]

@@ -9,10 +9,10 @@ import type { RecordTools } from '../../../record/section.ts'
 import { AUDIT_TOPIC } from '../../../security/audit/audit-event.ts'
 import { AUDIT_DIRECTORY } from '../../../security/audit/audit-files.ts'
 import { LINE_BYTES_MAX, linesEnd, linesOf } from '../../../security/audit/chain.ts'
-import type { Client } from '../../client/client.ts'
-import { fetchRecords } from '../../client/fetcher.ts'
-import { resolvePosition } from '../../client/offsets.ts'
-import { reasonFor } from '../../text-files.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { fetchRecords } from '../../../manage/client/records/fetcher.ts'
+import { resolvePosition } from '../../../manage/client/records/offsets.ts'
+import { reasonFor } from '../../../manage/text-files.ts'
 
 /** A line without its line break, and its place for messages. */
 export type AuditLine = readonly [lineView: Uint8Array, place: string]

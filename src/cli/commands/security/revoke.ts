@@ -5,10 +5,15 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { KEY_PREFIX, userPrincipal } from '../../../security/identity.ts'
-import { changeAccess, revokedSubjects } from '../../client/access.ts'
+import { changeAccess, revokedSubjects } from '../../../manage/client/admin/access.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'
-import { firstCertificate, isRecordWhole, issuedFiles, keyOf } from '../../secure/issued.ts'
+import {
+  firstCertificate,
+  isRecordWhole,
+  issuedFiles,
+  keyOf,
+} from '../../../manage/secure/issued.ts'
 import { withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'
 

@@ -2,9 +2,9 @@
 // principal `Role:NAME`, and the `acl` commands manage its rights.
 import { Command } from 'commander'
 import { ROLE_PREFIX } from '../../../security/acl/acl.ts'
-import type { Client } from '../../client/client.ts'
-import { check } from '../../client/retry.ts'
-import { alterRoles, describeRoles } from '../../client/security-apis.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { check } from '../../../manage/client/retry.ts'
+import { alterRoles, describeRoles } from '../../../manage/client/security-apis.ts'
 import { CheckFailedError } from '../../io.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'

@@ -1,24 +1,24 @@
 // The subcommands of `secure` create and maintain the folder that holds a cluster's certificates,
 // keys and settings. Only `replace-ca` asks the brokers. This file parses flags and prints results,
-// and src/cli/secure does the work.
+// and src/manage/secure does the work.
 import { join } from 'node:path'
 import { Argument, Command, Option } from 'commander'
 import type { Io } from '../../io.ts'
 import { printRows } from '../../output.ts'
 import { clientSettings } from '../../../security/client-settings.ts'
 import type { ClientAccess } from '../../../security/client-settings.ts'
-import type { CaKind, CaStep } from '../../secure/ca-steps.ts'
-import { beginRecord } from '../../secure/issued.ts'
+import type { CaKind, CaStep } from '../../../manage/secure/ca-steps.ts'
+import { beginRecord } from '../../../manage/secure/issued.ts'
 import {
   addressOf,
   bootstrapOf,
   brokerFolder,
   planBrokers,
   SETTINGS_FILE,
-} from '../../secure/plan.ts'
-import type { PlannedBroker } from '../../secure/plan.ts'
-import { commandLine } from '../../shell.ts'
-import { readSecret } from '../../text-files.ts'
+} from '../../../manage/secure/plan.ts'
+import type { PlannedBroker } from '../../../manage/secure/plan.ts'
+import { commandLine } from '../../../manage/shell.ts'
+import { readSecret } from '../../../manage/text-files.ts'
 import { wholeNumber } from '../../values.ts'
 import { collect } from '../common.ts'
 import { revokeCertificateCommand } from './revoke.ts'
@@ -100,7 +100,7 @@ function initCommand(io: Io): Command {
       const listed = flags.broker.flatMap((list) => list.split(','))
       const addresses = listed.length > 0 ? listed : Array.from({ length }, () => '127.0.0.1')
       const brokers = planBrokers([], addresses, flags.san)
-      const { createFolder } = await import('../../secure/folder.ts')
+      const { createFolder } = await import('../../../manage/secure/folder.ts')
       const expires = await createFolder({ ...flags, brokers })
       await beginRecord(dir)
       await printLines(io, [
@@ -131,7 +131,7 @@ function addBrokerCommand(io: Io): Command {
     .argument('<host[:port]>')
     .option('--san <host>', SAN_HELP, collect, [])
     .action(async (address: string, flags: BrokerFlags) => {
-      const { addBroker } = await import('../../secure/folder.ts')
+      const { addBroker } = await import('../../../manage/secure/folder.ts')
       const { broker, updated } = await addBroker(flags, address, flags.san)
       await printStart(io, flags.dir, [broker])
       await printUpdated(io, updated)
@@ -147,7 +147,7 @@ function moveBrokerCommand(io: Io): Command {
     .argument('<host[:port]>')
     .option('--san <host>', SAN_HELP, collect, [])
     .action(async (id: number, address: string, flags: BrokerFlags) => {
-      const { moveBroker } = await import('../../secure/folder.ts')
+      const { moveBroker } = await import('../../../manage/secure/folder.ts')
       const { broker, updated } = await moveBroker(flags, { id, address }, flags.san)
       await printStart(io, flags.dir, [broker])
       await printUpdated(io, updated)
@@ -161,7 +161,7 @@ function removeBrokerCommand(io: Io): Command {
     .argument('<id>', "the broker's id", brokerId)
     .option('--dir <folder>', "the cluster's folder", 'secure')
     .action(async (id: number, { dir }: Pick<FolderFlags, 'dir'>) => {
-      const { removeBroker } = await import('../../secure/folder.ts')
+      const { removeBroker } = await import('../../../manage/secure/folder.ts')
       const { broker, updated } = await removeBroker(dir, id)
       const folder = join(dir, brokerFolder(broker))
       await printLines(io, [`Delete ${folder} and its copies. They hold the cluster's keys.`])
@@ -180,7 +180,7 @@ function clientCommand(io: Io): Command {
     .description('issue a client certificate for the principal User:NAME')
     .argument('<name>')
     .action(async (name: string, flags: FolderFlags) => {
-      const { addClient } = await import('../../secure/folder.ts')
+      const { addClient } = await import('../../../manage/secure/folder.ts')
       const { folder, bootstrap, expires } = await addClient(flags, name)
       await printLines(io, [`Created ${folder} for User:${name}. It expires on ${expires}.`])
       const files = { ca: join(folder, 'ca.crt'), pem: join(folder, 'client.pem') }
@@ -193,7 +193,7 @@ function gatewayCommand(io: Io): Command {
     .description("issue or renew the certificate of a gateway's HTTPS port")
     .argument('<host...>', 'the names and addresses at which clients reach it')
     .action(async (hosts: string[], flags: FolderFlags) => {
-      const { issueForGateway } = await import('../../secure/folder.ts')
+      const { issueForGateway } = await import('../../../manage/secure/folder.ts')
       const { folder, brokers, expires } = await issueForGateway(flags, hosts)
       const start = commandLine(
         ...['stratalog', 'gateway', '--http', '0.0.0.0:8443'],
@@ -215,7 +215,8 @@ function renewCommand(io: Io): Command {
     .description("replace the brokers' certificates and their keys")
     .option('--client <name>', "replace this client's instead")
     .action(async (flags: FolderFlags & { readonly client?: string }) => {
-      const { refreshAddresses, renewBrokers, renewClient } = await import('../../secure/folder.ts')
+      const { refreshAddresses, renewBrokers, renewClient } =
+        await import('../../../manage/secure/folder.ts')
       const { client } = flags
       const renewed =
         client === undefined ? await renewBrokers(flags) : [await renewClient(flags, client)]
@@ -245,8 +246,8 @@ function replaceCaCommand(io: Io): Command {
     .option('--offline', 'do not ask the brokers whether they have the files of the previous step')
     .action(async (step: CaStep, flags: ReplaceFlags) => {
       const { dir, offline, profile = join(dir, 'admin/profile.yaml') } = flags
-      const { replaceCa } = await import('../../secure/ca-replacement.ts')
-      const { confirmStep, revokedAt } = await import('../../secure/ca-check.ts')
+      const { replaceCa } = await import('../../../manage/secure/ca-replacement.ts')
+      const { confirmStep, revokedAt } = await import('./ca-check.ts')
       let revoked: readonly string[] | undefined = offline && []
       const kinds = await replaceCa(step, {
         ...flags,
@@ -270,7 +271,7 @@ function credentialCommand(io: Io): Command {
     .argument('<user>')
     .requiredOption('--password-file <file>', 'the new password')
     .action(async (user: string, flags: { readonly passwordFile: string }) => {
-      const { credentialsFile } = await import('../../secure/folder.ts')
+      const { credentialsFile } = await import('../../../manage/secure/folder.ts')
       await io.out.write(
         await credentialsFile(user, await readSecret(flags.passwordFile, '--password-file')),
       )

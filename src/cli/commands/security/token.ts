@@ -5,17 +5,17 @@ import { toBase64 } from '../../../base/base64.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import type * as wire from '../../../wire/messages/41-describe-delegation-token.ts'
-import type { Client } from '../../client/client.ts'
-import { check } from '../../client/retry.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { check } from '../../../manage/client/retry.ts'
 import {
   createDelegationToken,
   describeDelegationToken,
   expireDelegationToken,
   renewDelegationToken,
-} from '../../client/security-apis.ts'
+} from '../../../manage/client/security-apis.ts'
 import type { Io } from '../../io.ts'
 import { printFields, printRows, printStatus } from '../../output.ts'
-import { writeSecret } from '../../secure/private-files.ts'
+import { writeSecret } from '../../../manage/secure/private-files.ts'
 import { duration } from '../../values.ts'
 import { collect, withBootstrap, withClient, withListing } from '../common.ts'
 import type { ClientFlags, ListingFlags } from '../common.ts'

@@ -2,7 +2,7 @@
 import { Command } from 'commander'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { ClusterAction } from '../../../wire/cluster-admin.ts'
-import { requestAction } from '../../client/cluster.ts'
+import { requestAction } from '../../../manage/client/admin/cluster.ts'
 import { CheckFailedError, type Io } from '../../io.ts'
 import { printRows } from '../../output.ts'
 import { withClient, withListing, type ListingFlags } from '../common.ts'

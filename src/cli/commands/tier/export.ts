@@ -9,7 +9,7 @@ import { asideBatches, listAsides } from '../../../services/restore/core/aside.t
 import { asidePrefix } from '../../../tier/keys.ts'
 import { PageCache } from '../../../tier/read/page-cache.ts'
 import type { Io } from '../../io.ts'
-import { FORMATS, RecordPrinter } from '../../record-printer.ts'
+import { FORMATS, RecordPrinter } from '../../records/record-printer.ts'
 import type { Services } from '../../services.ts'
 import { oneOf, wholeNumber } from '../../values.ts'
 import { KEY_FILE_OPTION, ownersOf, withTier, type StoreFlags } from './archives.ts'

@@ -4,9 +4,9 @@ import { OperatingError } from '../../../base/errors.ts'
 import { offset } from '../../../base/units.ts'
 import type { OffsetRange } from '../../../tier/repair/survey.ts'
 import { ClusterAction, type LossQuery, type LossReport } from '../../../wire/cluster-admin.ts'
-import { alterCluster } from '../../../cli/client/apis.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { check, leaderCode, pause, retrying } from '../../../cli/client/retry.ts'
+import { alterCluster } from '../../../manage/client/apis.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { check, leaderCode, pause, retrying } from '../../../manage/client/retry.ts'
 
 const POLL_MS = 1_000
 /** An archive that has failed tries again within about a minute. */

@@ -1,9 +1,9 @@
 // Lists and deletes groups of all types. Each broker lists only the groups that it coordinates, so
 // a listing queries all brokers.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { deleteGroups, listGroups } from '../../../cli/client/apis.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { check, retrying } from '../../../cli/client/retry.ts'
+import { deleteGroups, listGroups } from '../../../manage/client/apis.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { check, retrying } from '../../../manage/client/retry.ts'
 import type { ListedGroup } from '../../../wire/messages/16-list-groups.ts'
 
 /** A group in a listing, and the broker that coordinates it. */

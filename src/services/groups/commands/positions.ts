@@ -2,11 +2,15 @@
 // below which all records are settled. The other types have committed offsets.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { operation } from '../../../cli/client/apis.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { commitOffsets, committedOffsets, resolvePosition } from '../../../cli/client/offsets.ts'
-import type { PartitionOffset, TopicPartition } from '../../../cli/client/offsets.ts'
-import { check, retrying } from '../../../cli/client/retry.ts'
+import { operation } from '../../../manage/client/apis.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import {
+  commitOffsets,
+  committedOffsets,
+  resolvePosition,
+} from '../../../manage/client/records/offsets.ts'
+import type { PartitionOffset, TopicPartition } from '../../../manage/client/records/offsets.ts'
+import { check, retrying } from '../../../manage/client/retry.ts'
 import { withoutGap, type Role } from '../../../cluster/links/state.ts'
 import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
 import * as m47 from '../../../wire/messages/47-offset-delete.ts'

@@ -2,9 +2,9 @@
 // writes the table. The brokers do the work, so the command may end before it.
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { isRetriable, pause } from '../../../cli/client/retry.ts'
-import { alterSettings, writerSettings } from '../../../cli/client/topics.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { isRetriable, pause } from '../../../manage/client/retry.ts'
+import { alterSettings, writerSettings } from '../../../manage/client/admin/topics.ts'
 import { withBootstrap, withClient, type ClientFlags } from '../../../cli/commands/common.ts'
 import type { Io } from '../../../cli/io.ts'
 import { printStatus } from '../../../cli/output.ts'

@@ -1,8 +1,8 @@
 // `link promote | failover | reverse` print a plan, ask, and wait for the result. The brokers do
 // the work, so an interrupt stops only the wait, and the same command takes it up again.
 import { OperatingError } from '../../../base/errors.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { pause } from '../../../cli/client/retry.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { pause } from '../../../manage/client/retry.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
 import { confirm, type Io } from '../../../cli/io.ts'
 import { backoffMs } from '../../../flow/backoff.ts'

@@ -1,9 +1,9 @@
 // Sends requests to the Links API. Each can be repeated, so it outlasts the crash of a broker.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import { operation } from '../../../cli/client/apis.ts'
-import type { Client } from '../../../cli/client/client.ts'
-import { retrying } from '../../../cli/client/retry.ts'
+import { operation } from '../../../manage/client/apis.ts'
+import type { Client } from '../../../manage/client/client.ts'
+import { retrying } from '../../../manage/client/retry.ts'
 import type { Role } from '../../../cluster/links/state.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'
 import { linksRequest, linksResponse } from '../../../wire/links.ts'

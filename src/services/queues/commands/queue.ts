@@ -1,7 +1,7 @@
 // `queue dead | retry | drop` manage the jobs that a queue has given up. They use HTTP, because
 // Kafka's protocol has no such requests.
 import { Command } from 'commander'
-import { withHttp, withUrl } from '../../../cli/client/http.ts'
+import { withHttp, withUrl } from '../../../cli/http.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
 import type { Io } from '../../../cli/io.ts'
 import { printRows, type Row } from '../../../cli/output.ts'

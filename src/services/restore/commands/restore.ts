@@ -6,7 +6,7 @@ import type { Restored } from '../broker/restore.ts'
 import type { Io } from '../../../cli/io.ts'
 import { printFields, printRows, printStatus } from '../../../cli/output.ts'
 import type { Services } from '../../../cli/services.ts'
-import { commandLine } from '../../../cli/shell.ts'
+import { commandLine } from '../../../manage/shell.ts'
 import { parseTime, position, wholeNumber } from '../../../cli/values.ts'
 import {
   keyFileWords,

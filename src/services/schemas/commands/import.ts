@@ -3,15 +3,15 @@
 import { Command } from 'commander'
 import { isConfidential } from '../../../../edge/upstream/discovery.ts'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
-import { withUrl, withRegistry, type TableFlags } from '../../../cli/client/http.ts'
+import { withUrl, withRegistry, type TableFlags } from '../../../cli/http.ts'
 import type { Io } from '../../../cli/io.ts'
 import { printFields } from '../../../cli/output.ts'
-import { readSecret } from '../../../cli/text-files.ts'
+import { readSecret } from '../../../manage/text-files.ts'
 import { StratalogError } from '../../../client/error.ts'
 import { Transport } from '../../../client/transport.ts'
 import { GLOBAL_CONTEXT, contextOf, qualified } from '../ports/contexts.ts'
-import { callsOf, orNull, pathOf } from './connection.ts'
-import type { Call, VersionJson } from './connection.ts'
+import { callsOf, orNull, pathOf } from '../../../manage/client/admin/registry.ts'
+import type { Call, VersionJson } from '../../../manage/client/admin/registry.ts'
 
 const SETTINGS = ['compatibilityLevel', 'compatibilityPolicy', 'compatibilityGroup', 'normalize']
 /** Holds an id for a moment, so that the registry retires it. */

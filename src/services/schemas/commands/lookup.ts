@@ -1,8 +1,8 @@
 // Looks up schemas over the registry's REST API, for the commands that encode or decode records.
 // They do that work themselves, and send and fetch records by Kafka's protocol as always.
 import { OperatingError, asError } from '../../../base/errors.ts'
-import type { Fetched } from '../../../cli/client/fetcher.ts'
-import { withTable } from '../../../cli/client/http.ts'
+import type { Fetched } from '../../../manage/client/records/fetcher.ts'
+import { withTable } from '../../../cli/http.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
 import type { Io } from '../../../cli/io.ts'
 import { wholeNumber } from '../../../cli/values.ts'

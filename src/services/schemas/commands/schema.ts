@@ -3,14 +3,14 @@
 import { extname } from 'node:path'
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { withTable, withUrl, withRegistry, type TableFlags } from '../../../cli/client/http.ts'
+import { withTable, withUrl, withRegistry, type TableFlags } from '../../../cli/http.ts'
 import { collect } from '../../../cli/commands/common.ts'
 import { CheckFailedError, type Io } from '../../../cli/io.ts'
 import { printFields, printRows, printStatus } from '../../../cli/output.ts'
-import { readText } from '../../../cli/text-files.ts'
+import { readText } from '../../../manage/text-files.ts'
 import { oneOf } from '../../../cli/values.ts'
 import { SCHEMA_TYPES, WARNING_HEADER } from '../ports/schemas.ts'
-import { pathOf, type VersionJson } from './connection.ts'
+import { pathOf, type VersionJson } from '../../../manage/client/admin/registry.ts'
 import { importCommand } from './import.ts'
 
 const EXTENSIONS: Readonly<Record<string, string>> = {

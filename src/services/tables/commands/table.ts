@@ -2,7 +2,7 @@
 // keys.ts. All of them use HTTP, because Kafka's protocol cannot read by key.
 import { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { withTable, withUrl, type Connection, type TableFlags } from '../../../cli/client/http.ts'
+import { withTable, withUrl, type Connection, type TableFlags } from '../../../cli/http.ts'
 import { collect } from '../../../cli/commands/common.ts'
 import { CheckFailedError, type Io } from '../../../cli/io.ts'
 import { printFields, printRows, printStatus } from '../../../cli/output.ts'

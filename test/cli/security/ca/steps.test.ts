@@ -2,14 +2,14 @@
 import { X509Certificate } from 'node:crypto'
 import { cpSync, globSync, rmSync } from 'node:fs'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { CA_STEPS, isIssuedBy } from '../../../../src/cli/secure/ca-steps.ts'
-import { replaceFile } from '../../../../src/cli/secure/private-files.ts'
+import { CA_STEPS, isIssuedBy } from '../../../../src/manage/secure/ca-steps.ts'
+import { replaceFile } from '../../../../src/manage/secure/private-files.ts'
 import { OperatingError } from '../../../../src/base/errors.ts'
 import { javaProperties } from '../../../../src/security/client-settings.ts'
 import { issue } from '../../../security/tls/support.ts'
 import { Stage } from '../stage.ts'
 
-vi.mock('../../../../src/cli/secure/private-files.ts', { spy: true })
+vi.mock('../../../../src/manage/secure/private-files.ts', { spy: true })
 vi.setConfig({ testTimeout: 120_000 })
 let stage: Stage
 const line = (step: string): string => `secure replace-ca ${step} --dir ~/secure --offline`
@@ -49,7 +49,7 @@ function expectFinished(step: string): void {
 
 test('a step that is interrupted before any of its writes is finished by its repetition', async () => {
   const real = await vi.importActual<{ replaceFile: typeof replaceFile }>(
-    '../../../../src/cli/secure/private-files.ts',
+    '../../../../src/manage/secure/private-files.ts',
   )
   let left = Infinity
   vi.mocked(replaceFile).mockImplementation((path, text) =>

@@ -2,10 +2,10 @@
 // file, which saves it the time for Kafka's protocol.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
-import type { Client } from '../../../../cli/client/client.ts'
-import { fetchRecords } from '../../../../cli/client/fetcher.ts'
-import { resolvePosition, type Position } from '../../../../cli/client/offsets.ts'
-import { topicSettings } from '../../../../cli/client/topics.ts'
+import type { Client } from '../../../../manage/client/client.ts'
+import { fetchRecords } from '../../../../manage/client/records/fetcher.ts'
+import { resolvePosition, type Position } from '../../../../manage/client/records/offsets.ts'
+import { topicSettings } from '../../../../manage/client/admin/topics.ts'
 import type { RecordTools } from '../../../../record/section.ts'
 import type { Logs } from './logs.ts'
 

@@ -5,7 +5,7 @@
 // A condition narrows the times if it compares a constant with `kafka_timestamp`, its date or its
 // `date_trunc`. These never decrease with time, so both ends of a span decide for all of it.
 import { UsageError } from '../../../../base/errors.ts'
-import { exactNumbers } from '../../../../cli/client/http.ts'
+import { exactNumbers } from '../../../../cli/http.ts'
 import { literal, type Engine } from './engine.ts'
 import { OWN_NAMES } from './fields.ts'
 

@@ -11,10 +11,10 @@ import {
   deleteTopicsById,
 } from '../../client/apis.ts'
 import type { Client } from '../../client/client.ts'
-import { clusterMetadata } from '../../client/cluster.ts'
-import { resolvePosition } from '../../client/offsets.ts'
+import { clusterMetadata } from '../../client/admin/cluster.ts'
+import { resolvePosition } from '../../client/records/offsets.ts'
 import { check, isRetriableCode } from '../../client/retry.ts'
-import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
+import { brokerSettings, type TopicSetting } from '../../client/admin/topics.ts'
 import { isCreation, type Change, type Driver, type Run, type State } from '../model.ts'
 import { inOrder, refuseLoss, send, type Outcome } from './batches.ts'
 import { readCopies } from './links.ts'

@@ -1,14 +1,14 @@
 // Admin requests for topics: create, list, describe, alter and delete. Groups share the requests
 // for settings. The functions return plain objects, which the commands format.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { canonical } from '../../config/setting.ts'
-import { topicSetting } from '../../config/topic-settings.ts'
-import type { MetadataResponseTopic } from '../../wire/messages/03-metadata.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { canonical } from '../../../config/setting.ts'
+import { topicSetting } from '../../../config/topic-settings.ts'
+import type { MetadataResponseTopic } from '../../../wire/messages/03-metadata.ts'
 import type {
   DescribeConfigsRequest,
   DescribeConfigsResponse,
-} from '../../wire/messages/32-describe-configs.ts'
-import type { Input } from '../../wire/schema.ts'
+} from '../../../wire/messages/32-describe-configs.ts'
+import type { Input } from '../../../wire/schema.ts'
 import {
   createPartitions,
   createTopics,
@@ -16,10 +16,10 @@ import {
   deleteTopicsById,
   describeConfigs,
   incrementalAlterConfigs,
-} from './apis.ts'
-import { checkTopic } from './client.ts'
-import type { Client } from './client.ts'
-import { check, isRetriableCode, leaderCode, retrying } from './retry.ts'
+} from '../apis.ts'
+import { checkTopic } from '../client.ts'
+import type { Client } from '../client.ts'
+import { check, isRetriableCode, leaderCode, retrying } from '../retry.ts'
 
 const RESOURCES = { topic: 2, broker: 4, group: 32 }
 const TIERED = 'remote.storage.enable'

@@ -1,9 +1,9 @@
 // Batches concurrent offset lookups into one ListOffsets request per leader. The request count then
 // depends on the number of brokers, not partitions. Duplicate lookups are merged, because Kafka
 // allows each partition only once per request.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { listOffsets } from './apis.ts'
-import type { BrokerConnection } from './connection.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { listOffsets } from '../apis.ts'
+import type { BrokerConnection } from '../connection.ts'
 
 /** An offset lookup for one partition. */
 export interface OffsetQuery {

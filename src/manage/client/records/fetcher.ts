@@ -1,22 +1,22 @@
 // Fetches a topic's records with one request in flight per leader. The next request is sent before
 // the previous response is consumed. The fetcher verifies each batch's CRC, skips control records,
 // and follows leader changes. With `committed` isolation it skips aborted transactions (KIP-98).
-import { ErrorCode } from '../../base/error-codes.ts'
-import { FormatError, KafkaError } from '../../base/errors.ts'
-import { MiB } from '../../base/units.ts'
-import { Arrivals } from '../../flow/arrivals.ts'
-import { readEndTransaction } from '../../record/control.ts'
-import * as header from '../../record/header.ts'
-import { readBatch } from '../../record/reader.ts'
-import type { BatchRecord } from '../../record/reader.ts'
-import type { RecordTools } from '../../record/section.ts'
-import type { FetchResponse, PartitionData } from '../../wire/messages/01-fetch.ts'
-import { fetch } from './apis.ts'
-import type { Client } from './client.ts'
-import type { BrokerConnection } from './connection.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { FormatError, KafkaError } from '../../../base/errors.ts'
+import { MiB } from '../../../base/units.ts'
+import { Arrivals } from '../../../flow/arrivals.ts'
+import { readEndTransaction } from '../../../record/control.ts'
+import * as header from '../../../record/header.ts'
+import { readBatch } from '../../../record/reader.ts'
+import type { BatchRecord } from '../../../record/reader.ts'
+import type { RecordTools } from '../../../record/section.ts'
+import type { FetchResponse, PartitionData } from '../../../wire/messages/01-fetch.ts'
+import { fetch } from '../apis.ts'
+import type { Client } from '../client.ts'
+import type { BrokerConnection } from '../connection.ts'
 import { isolationLevel } from './offsets.ts'
 import type { IsolationName } from './offsets.ts'
-import { RETRY_MS, check, isRetriable, leaderCode, pause } from './retry.ts'
+import { RETRY_MS, check, isRetriable, leaderCode, pause } from '../retry.ts'
 
 const WAIT_MS = 500
 const FETCH_BYTES_MAX = 4 * MiB

@@ -1,7 +1,7 @@
 // Formats records for `consume` as raw values, key-value lines or JSON lines. Output is buffered
 // into large writes, so the caller must call `flush` at the end.
-import type { BatchRecord } from '../record/reader.ts'
-import type { Sink } from './io.ts'
+import type { BatchRecord } from '../../record/reader.ts'
+import type { Sink } from '../io.ts'
 
 /** The output formats. The first is the default. */
 export const FORMATS = ['raw', 'kv', 'json'] as const

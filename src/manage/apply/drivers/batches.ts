@@ -2,7 +2,7 @@
 // transient error are sent again.
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { isRetriable, StratalogError } from '../../../client/error.ts'
-import type { Call } from '../../../services/schemas/commands/connection.ts'
+import type { Call } from '../../client/admin/registry.ts'
 import { check, isRetriableCode, retrying } from '../../client/retry.ts'
 import { GROUP } from '../kinds.ts'
 import type { Change, Run } from '../model.ts'

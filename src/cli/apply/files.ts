@@ -3,12 +3,12 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
-import { UsageError } from '../../../base/errors.ts'
-import { textOf } from '../../../base/text.ts'
-import type { Io } from '../../io.ts'
-import { reasonFor } from '../../text-files.ts'
-import { parseDocuments, type Parsed } from '../documents.ts'
-import { isRecord, resourceOf, type Fault, type Resource } from '../resource.ts'
+import { UsageError } from '../../base/errors.ts'
+import { textOf } from '../../base/text.ts'
+import type { Io } from '../io.ts'
+import { reasonFor } from '../../manage/text-files.ts'
+import { parseDocuments, type Parsed } from './documents.ts'
+import { isRecord, resourceOf, type Fault, type Resource } from '../../manage/apply/resource.ts'
 import { OWNER_FILE, type Owners } from './sets.ts'
 
 /** The contents of a set of files. */

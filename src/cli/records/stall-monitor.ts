@@ -1,12 +1,12 @@
 // Explains a stalled `consume` once on stderr. It detects three causes: an unresponsive broker, an
 // open transaction, and records that must come from the object store. A consumer that waits at the
 // end of the log is not stalled and gets no notice.
-import type { Client } from './client/client.ts'
-import { listOffsets } from './client/apis.ts'
-import type { IsolationName } from './client/offsets.ts'
-import type { Io } from './io.ts'
-import type { Target } from './profile.ts'
-import { addressText } from '../ports/network.ts'
+import type { Client } from '../../manage/client/client.ts'
+import { listOffsets } from '../../manage/client/apis.ts'
+import type { IsolationName } from '../../manage/client/records/offsets.ts'
+import type { Io } from '../io.ts'
+import type { Target } from '../profile.ts'
+import { addressText } from '../../ports/network.ts'
 
 /** Time without records before the cause is probed. */
 const STALL_MS = 800
@@ -91,7 +91,7 @@ async function findStallCause(
   const { bootstrap, security, topic } = consumer
   let target = `the broker at ${bootstrap.map(addressText).join(' or ')}`
   const beganMs = performance.now()
-  const { Client } = await import('./client/client.ts')
+  const { Client } = await import('../../manage/client/client.ts')
   const opening = Client.connect(bootstrap, stopped, security)
   const probe = async (): Promise<string | null> => {
     const client = await opening

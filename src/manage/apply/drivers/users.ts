@@ -10,14 +10,14 @@ import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
 import { UserCondition } from '../../../wire/users.ts'
-import { revokedSubjects } from '../../client/access.ts'
+import { revokedSubjects } from '../../client/admin/access.ts'
 import { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
   alterUserScramCredentials,
   describeUserScramCredentials,
 } from '../../client/security-apis.ts'
-import { brokerSettings, type TopicSetting } from '../../client/topics.ts'
+import { brokerSettings, type TopicSetting } from '../../client/admin/topics.ts'
 import type { CertificateUser } from '../items.ts'
 import { callerOf, type Change, type Cluster, type Driver, type Run, type State } from '../model.ts'
 import { inOrder, send, type Outcome } from './batches.ts'

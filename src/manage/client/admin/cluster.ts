@@ -1,20 +1,20 @@
 // Admin requests for the cluster. A survey asks every broker twice for the state of its replicas,
 // because lag under load shows only in a comparison.
-import { OperatingError } from '../../base/errors.ts'
-import type { ClusterMetadata, QuorumState, Survey } from '../../cluster/health/survey.ts'
-import { brokerReportOf } from '../../cluster/health/survey.ts'
-import { imageOf } from '../../cluster/image-apply.ts'
-import { decodeEntry } from '../../cluster/records.ts'
-import { METADATA_TOPIC } from '../../cluster/topic-name.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import type { ClusterMetadata, QuorumState, Survey } from '../../../cluster/health/survey.ts'
+import { brokerReportOf } from '../../../cluster/health/survey.ts'
+import { imageOf } from '../../../cluster/image-apply.ts'
+import { decodeEntry } from '../../../cluster/records.ts'
+import { METADATA_TOPIC } from '../../../cluster/topic-name.ts'
 import type {
   AlterClusterRequest,
   AlterClusterResponse,
   DescribeReplicasResponse,
-} from '../../wire/cluster-admin.ts'
-import type { Input } from '../../wire/schema.ts'
-import { alterCluster, describeQuorum, describeReplicas } from './apis.ts'
-import type { Client } from './client.ts'
-import { check, isRetriable, pause } from './retry.ts'
+} from '../../../wire/cluster-admin.ts'
+import type { Input } from '../../../wire/schema.ts'
+import { alterCluster, describeQuorum, describeReplicas } from '../apis.ts'
+import type { Client } from '../client.ts'
+import { check, isRetriable, pause } from '../retry.ts'
 
 /** A broker that takes longer to respond counts as unreachable. */
 const RESPONSE_MS_MAX = 3000

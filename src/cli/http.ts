@@ -1,18 +1,18 @@
 // Connects the commands that use HTTP to a broker's HTTP port or a gateway. They take the same
 // login flags and profiles as the commands that speak Kafka's protocol.
 import { Option, type Command } from 'commander'
-import { isConfidential } from '../../../edge/upstream/discovery.ts'
-import { OperatingError, UsageError } from '../../base/errors.ts'
-import { StratalogError, UnknownOutcomeError } from '../../client/error.ts'
-import { Table } from '../../client/table/table.ts'
-import { Transport, type ConnectOptions } from '../../client/transport.ts'
-import { callsOf, type Call } from '../../services/schemas/commands/connection.ts'
-import { withListing, type ListingFlags } from '../commands/common.ts'
-import type { Io } from '../io.ts'
-import type { Target } from '../profile.ts'
-import { httpAddress, SAVED_LOGIN_REFUSED, savedToken } from '../sign-on/saved.ts'
-import { addressText } from '../../ports/network.ts'
-import { oneOf } from '../values.ts'
+import { isConfidential } from '../../edge/upstream/discovery.ts'
+import { OperatingError, UsageError } from '../base/errors.ts'
+import { StratalogError, UnknownOutcomeError } from '../client/error.ts'
+import { Table } from '../client/table/table.ts'
+import { Transport, type ConnectOptions } from '../client/transport.ts'
+import { callsOf, type Call } from '../manage/client/admin/registry.ts'
+import { withListing, type ListingFlags } from './commands/common.ts'
+import type { Io } from './io.ts'
+import type { Target } from './profile.ts'
+import { httpAddress, SAVED_LOGIN_REFUSED, savedToken } from './sign-on/saved.ts'
+import { addressText } from '../ports/network.ts'
+import { oneOf } from './values.ts'
 
 /** The flags of every table command. */
 export interface TableFlags extends ListingFlags {
@@ -58,7 +58,7 @@ export async function urlOf({ url, bootstrap, hasBootstrap, security }: Target):
   }
   const [first] = bootstrap
   if (security.tls !== undefined && first !== undefined) {
-    const { PORT_OFFSETS } = await import('../secure/plan.ts')
+    const { PORT_OFFSETS } = await import('../manage/secure/plan.ts')
     const listener = security.tls.cert === undefined ? PORT_OFFSETS.sasl : PORT_OFFSETS.mtls
     return `https://${addressText({ ...first, port: first.port - listener + PORT_OFFSETS.https })}`
   }
@@ -83,8 +83,8 @@ export async function withHttp<Result>(
   io: Io,
   work: (options: ConnectOptions) => Promise<Result>,
 ): Promise<Result> {
-  const { hasCredentials, resolveFlags } = await import('../profile.ts')
-  const { trustingFetch } = await import('../../platform/http/trusting-fetch.ts')
+  const { hasCredentials, resolveFlags } = await import('./profile.ts')
+  const { trustingFetch } = await import('../platform/http/trusting-fetch.ts')
   const target = 'security' in flags ? flags : await resolveFlags(flags)
   const url = await urlOf(target)
   const { ca, cert, key } = target.security.tls ?? {}

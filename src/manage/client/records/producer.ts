@@ -1,19 +1,19 @@
 // Accumulates records into one open batch per partition and passes full batches to the partition's
 // sender. `append` applies backpressure when too many bytes are unacknowledged. The producer
 // supports idempotence (KIP-98).
-import { must } from '../../base/assert.ts'
-import { OperatingError, UsageError } from '../../base/errors.ts'
-import { MiB } from '../../base/units.ts'
-import type { Codec } from '../../ports/compression.ts'
-import { buildBatch } from '../../record/builder.ts'
-import type { NewRecord } from '../../record/builder.ts'
-import type { RecordTools } from '../../record/section.ts'
-import { initProducerId } from './apis.ts'
-import type { Client } from './client.ts'
+import { must } from '../../../base/assert.ts'
+import { OperatingError, UsageError } from '../../../base/errors.ts'
+import { MiB } from '../../../base/units.ts'
+import type { Codec } from '../../../ports/compression.ts'
+import { buildBatch } from '../../../record/builder.ts'
+import type { NewRecord } from '../../../record/builder.ts'
+import type { RecordTools } from '../../../record/section.ts'
+import { initProducerId } from '../apis.ts'
+import type { Client } from '../client.ts'
 import { PartitionSender } from './partition-sender.ts'
 import type { Acks } from './partition-sender.ts'
-import { Partitioner } from '../../record/partitioner.ts'
-import { check, retrying } from './retry.ts'
+import { Partitioner } from '../../../record/partitioner.ts'
+import { check, retrying } from '../retry.ts'
 
 /** Above this many unacknowledged bytes, `append` applies backpressure. */
 const UNACKED_BYTES_MAX = 8 * MiB

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { AccessChange } from '../../../ports/admin/security.ts'
 import { certificatesOf, userPrincipal } from '../../../security/identity.ts'
-import { changeAccess, revokedSubjects } from '../../client/access.ts'
+import { changeAccess, revokedSubjects } from '../../client/admin/access.ts'
 import { commandLine } from '../../shell.ts'
 import {
   keyOf,

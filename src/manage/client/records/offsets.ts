@@ -1,12 +1,12 @@
 // Resolves partition offsets, and reads and commits group offsets. Requests go to the partition
 // leader or the group coordinator and are retried when it moves.
-import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { compareByPartition } from '../../services/groups/core/progress.ts'
-import { offsetCommit, offsetFetch } from './apis.ts'
-import type { Client } from './client.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import { compareByPartition } from '../../../services/groups/core/progress.ts'
+import { offsetCommit, offsetFetch } from '../apis.ts'
+import type { Client } from '../client.ts'
 import { queryOffset } from './offset-batcher.ts'
-import { check, isRetriable, leaderCode, retrying } from './retry.ts'
+import { check, isRetriable, leaderCode, retrying } from '../retry.ts'
 
 /** A position in a partition, for `consume --from` and `group reset --to`. */
 export type Position =

@@ -1,7 +1,7 @@
 // Reads and writes the subjects of the schema registry. The registry decides whether two texts are
 // the same schema. A new text becomes a new version, and a deletion is soft.
-import { orNull, pathOf } from '../../../services/schemas/commands/connection.ts'
-import type { Call } from '../../../services/schemas/commands/connection.ts'
+import { orNull, pathOf } from '../../client/admin/registry.ts'
+import type { Call } from '../../client/admin/registry.ts'
 import type { Spec } from '../kinds.ts'
 import { isCreation, type Change, type Driver, type Fields, type State } from '../model.ts'
 import { isRefusal, sendEach } from './batches.ts'

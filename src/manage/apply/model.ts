@@ -2,7 +2,7 @@
 // and each of its ACLs. An item is a flat map of text, so one pure function compares all types. A
 // driver reads and writes one type in bulk.
 import type { Address } from '../../ports/network.ts'
-import type { Call } from '../../services/schemas/commands/connection.ts'
+import type { Call } from '../client/admin/registry.ts'
 import type { Client } from '../client/client.ts'
 import type { ClientSecurity } from '../client/connection.ts'
 import type { SecretRef } from './kinds.ts'

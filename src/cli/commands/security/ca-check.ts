@@ -1,13 +1,13 @@
 // Asks the running brokers whether they have the files of a step. The next step would cut off a
 // broker that lacks them. The brokers report the certificates in use, which can differ from files.
 import { X509Certificate } from 'node:crypto'
-import { OperatingError, asError } from '../../base/errors.ts'
-import type { CertificateFacts } from '../../ports/machine.ts'
-import { revokedSubjects } from '../client/access.ts'
-import { Client } from '../client/client.ts'
-import { gatherCluster } from '../doctor/cluster-facts.ts'
-import { resolveTarget } from '../profile.ts'
-import { withTrust, type Replacement } from './ca-steps.ts'
+import { OperatingError, asError } from '../../../base/errors.ts'
+import type { CertificateFacts } from '../../../ports/machine.ts'
+import { revokedSubjects } from '../../../manage/client/admin/access.ts'
+import { Client } from '../../../manage/client/client.ts'
+import { gatherCluster } from '../../doctor/cluster-facts.ts'
+import { resolveTarget } from '../../profile.ts'
+import { withTrust, type Replacement } from '../../../manage/secure/ca-steps.ts'
 
 const subjectOf = (pem: string): string => new X509Certificate(pem).subject.replaceAll('\n', ', ')
 

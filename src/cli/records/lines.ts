@@ -1,7 +1,7 @@
 // Splits a byte stream into lines or fixed-size pieces. An idle callback runs when the input
 // stalls, so the caller can flush the records of a slow stream.
-import { concatBytes } from '../base/bytes.ts'
-import { orAborted } from '../flow/arrivals.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { orAborted } from '../../flow/arrivals.ts'
 
 const LINE_FEED = 10
 

@@ -1,9 +1,9 @@
 // Reads and changes the revocations of a cluster.
-import { OperatingError } from '../../base/errors.ts'
-import type { AccessChange } from '../../ports/admin/security.ts'
-import type { Client } from './client.ts'
-import { check } from './retry.ts'
-import { alterAccess, describeUserScramCredentials } from './security-apis.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import type { AccessChange } from '../../../ports/admin/security.ts'
+import type { Client } from '../client.ts'
+import { check } from '../retry.ts'
+import { alterAccess, describeUserScramCredentials } from '../security-apis.ts'
 
 /** Returns the revoked users and keys. Kafka and older brokers have none. */
 export async function revokedSubjects(

@@ -2,16 +2,16 @@
 // a retriable error the sender refreshes the leader and resends the queue. Brokers deduplicate the
 // retries of an idempotent producer. Other producers keep one batch in flight, which preserves
 // order but may create duplicates.
-import { must } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
-import type { PartitionProduceResponse, ProduceRequest } from '../../wire/messages/00-produce.ts'
-import type { Input } from '../../wire/schema.ts'
-import { produce } from './apis.ts'
-import type { Client } from './client.ts'
-import type { BrokerConnection } from './connection.ts'
+import { must } from '../../../base/assert.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import type { PartitionProduceResponse, ProduceRequest } from '../../../wire/messages/00-produce.ts'
+import type { Input } from '../../../wire/schema.ts'
+import { produce } from '../apis.ts'
+import type { Client } from '../client.ts'
+import type { BrokerConnection } from '../connection.ts'
 import type { TopicPartition } from './offsets.ts'
-import { RETRY_MS, isRetriable, leaderCode, pause } from './retry.ts'
+import { RETRY_MS, isRetriable, leaderCode, pause } from '../retry.ts'
 
 /** Brokers deduplicate only the last five batches of an idempotent producer. */
 const IN_FLIGHT_MAX = 5
