@@ -7,6 +7,7 @@ import {
   layerProblems,
   globalProblems,
   isProduction,
+  operatorProblems,
   replicationProblems,
 } from './tidy/layers.ts'
 import { serviceProblems } from './tidy/services.ts'
@@ -45,6 +46,14 @@ describe('the tree', () => {
 
   test('reaches leaders through Partition, and the replication core through Frozen', () => {
     expect(replicationProblems(parsed)).toEqual([])
+  })
+
+  test('keeps the command line out of the operator', () => {
+    expect(operatorProblems(parsed)).toEqual([])
+    const text = ['cli/a.ts', 'services/b/commands/c.ts', 'manage/d.ts']
+      .map((path) => `import '../../src/${path}'`)
+      .join('\n')
+    expect(operatorProblems(planted('infra/operator/a.ts', text))).toHaveLength(2)
   })
 
   test('gives all services one shape', () => {

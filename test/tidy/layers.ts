@@ -30,7 +30,8 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/broker': 8,
   'src/main.ts': 9,
   threads: 9,
-  'src/cli': 10,
+  'src/manage': 10,
+  'src/cli': 11,
 }
 
 /** Each service has these folders beside its `core`. They follow the rules of the named part. */
@@ -95,11 +96,11 @@ const UNLAYERED: Readonly<Record<string, readonly string[]>> = {
 
 /** Allowed importers of the folders outside the layer order. */
 const UNLAYERED_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
-  'src/platform': ['src/main.ts', 'threads', 'src/cli', 'edge/entry'],
-  adapters: ['src/main.ts', 'src/cli', 'edge/entry'],
+  'src/platform': ['src/main.ts', 'threads', 'src/manage', 'src/cli', 'edge/entry'],
+  adapters: ['src/main.ts', 'src/manage', 'src/cli', 'edge/entry'],
   edge: ['src/main.ts', 'src/cli', 'edge/entry'],
   'edge/entry': ['src/cli'],
-  'src/client': ['src/cli'],
+  'src/client': ['src/manage', 'src/cli'],
   'src/process': ['src/cli'],
   'edge/console': [],
 }
@@ -120,7 +121,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   '@platformatic/wasm-utils': ['src/platform'],
   '@sqlite.org/sqlite-wasm': ['src/platform'],
   ajv: ['src/services/schemas/core'],
-  asn1js: ['src/cli'],
+  asn1js: ['src/manage'],
   aws4fetch: ['adapters'],
   // Built into the Workers runtime.
   'cloudflare:workers': ['edge/entry'],
@@ -133,17 +134,20 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   oauth4webapi: ['edge', 'src/cli'],
   picocolors: ['src/cli'],
   pino: ['src/platform', 'src/main.ts'],
-  pkijs: ['src/cli', 'src/platform'],
+  pkijs: ['src/manage', 'src/platform'],
   preact: ['edge/console'],
   protobufjs: ['src/services/schemas/core'],
   uplot: ['edge/console'],
   ws: ['src/platform'],
-  yaml: ['src/config', 'src/cli'],
-  zod: ['src/config', 'src/cli', 'edge'],
+  yaml: ['src/config', 'src/manage', 'src/cli'],
+  zod: ['src/config', 'src/manage', 'edge'],
 }
 
 /** The only places that may touch the outside world. */
-const OUTSIDE = ['src/platform', 'src/cli', 'src/main.ts', 'adapters', 'edge/entry', 'src/process']
+const OUTSIDE = [
+  ...['src/platform', 'src/main.ts', 'src/manage', 'src/cli', 'src/process'],
+  ...['adapters', 'edge/entry'],
+]
 
 /** Portable globals allowed in folders that have no injected ports. */
 const OWN_GLOBALS: Readonly<Record<string, readonly string[]>> = {
@@ -253,6 +257,17 @@ function packageProblem(from: string, specifier: string): string | null {
   return places.includes(from)
     ? null
     : `package ${name} may be imported only in ${places.join(', ')}; act through a port`
+}
+
+/** Finds the operator's imports of the command line, which includes the services' commands. */
+export function operatorProblems(files: readonly Parsed[]): string[] {
+  return files
+    .filter(({ file }) => file.path.startsWith('infra/operator/'))
+    .flatMap(({ file, imports }) =>
+      imports
+        .filter(({ target }) => partOf(target ?? '') === 'src/cli')
+        .map(({ line }) => problemAt(file.path, line, 'move the shared piece to src/manage')),
+    )
 }
 
 /** The types through which the replication core's state can be written. */
