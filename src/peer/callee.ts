@@ -6,11 +6,14 @@ import { ErrorCode } from '../base/error-codes.ts'
 import { FormatError, KafkaError, OperatingError, asError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
 import { decode } from '../wire/codec.ts'
+import type { Input } from '../wire/schema.ts'
 import { CALLS_MAX, QUEUED_BYTES_MAX } from './caller.ts'
+import type { MethodHandler, PeerMethod } from './calls.ts'
 import type { ResponseHeader } from './messages.ts'
 import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
 import type { PeerLog } from './peer-log.ts'
-import type { LinkHandler, MethodHandler, PeerLink, PeerMethod } from './peers.ts'
+import type { LinkHandler, PeerLink } from './peers.ts'
+import { overloaded, unserved } from './refusals.ts'
 
 const MESSAGE_LENGTH_MAX = 4096
 
@@ -30,20 +33,20 @@ export class Callee {
     this.#log = log
   }
 
-  /** See `Peers.handle`. */
+  /** See `Calls.handle`. */
   handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void {
     assert(!this.#methods.has(method.key), 'Each method has its own key')
     const serve: Serve = async (body, { version, peerId }, signal) => {
       const request = decode(method.request, versionOn(method.request, version), body)
-      return encoded(method.response, await handler(request, peerId, signal), version)
+      return encoded(method.response, (await handler(request, peerId, signal)) as Input<R>, version)
     }
     this.#methods.set(method.key, { name: method.request.name, serve, handler })
   }
 
-  /** See `Peers.callHere`. */
+  /** Runs the handler for this broker itself. */
   async callHere<Q, R>({ key }: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R> {
     const handler = this.#methods.get(key)?.handler as MethodHandler<Q, R> | undefined
-    if (handler === undefined) throw this.#retry(`it does not serve method ${key} yet`)
+    if (handler === undefined) throw unserved(this.#selfId, key)
     return (await handler(request, this.#selfId, signal ?? new AbortController().signal)) as R
   }
 
@@ -76,8 +79,8 @@ export class Callee {
     const abort = new AbortController()
     running.set(id, abort)
     try {
-      if (method === undefined) throw this.#retry(`it does not serve method ${key} yet`)
-      if (running.size > CALLS_MAX) throw this.#retry('too many calls are running')
+      if (method === undefined) throw unserved(this.#selfId, key)
+      if (running.size > CALLS_MAX) throw overloaded(this.#selfId)
       const response = await method.serve(body, link, abort.signal)
       if (abort.signal.aborted) return
       const isFull = link.queuedBytes > QUEUED_BYTES_MAX
@@ -98,9 +101,5 @@ export class Callee {
     if (error instanceof KafkaError) return { failure: 'kafka', code: error.code, message }
     this.#log.callFailed(method, error)
     return { failure: 'kafka', code: ErrorCode.UNKNOWN_SERVER_ERROR, message }
-  }
-
-  #retry(why: string): OperatingError {
-    return new OperatingError('retry', `Cannot call broker ${this.#selfId}: ${why}`)
   }
 }

@@ -7,9 +7,10 @@ import { MiB } from '../base/units.ts'
 import type { Clock } from '../ports/clock.ts'
 import { decode } from '../wire/codec.ts'
 import type { Input } from '../wire/schema.ts'
+import { CallError, type CallFailure, type PeerMethod } from './calls.ts'
 import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
-import type { CallOptions, LinkHandler, PeerLink, PeerMethod } from './peers.ts'
-import { UnansweredError } from './peers.ts'
+import type { LinkHandler, PeerLink } from './peers.ts'
+import { refusalOf } from './refusals.ts'
 
 /** The maximum number of pending calls on a link. Further calls fail with `retry`. */
 export const CALLS_MAX = 32_768
@@ -17,6 +18,7 @@ export const CALLS_MAX = 32_768
 export const QUEUED_BYTES_MAX: number = 64 * MiB
 
 interface Pending {
+  readonly key: number
   send(link: PeerLink): void
   resolve(body: Reader, linkVersion: number): void
   reject(error: Error): void
@@ -36,10 +38,15 @@ export class Caller {
     this.#target = target
   }
 
-  /** See `Peers.call`. */
-  call<Q, R>(method: PeerMethod<Q, R>, request: Input<Q>, options: CallOptions): Promise<R> {
-    if (this.#pending.size >= CALLS_MAX) return Promise.reject(this.#retry('too many calls wait'))
-    const { deadlineMs, signal } = options
+  /** See `Calls.call`. */
+  call<Q, R>(
+    method: PeerMethod<Q, R>,
+    request: Q,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<R> {
+    if (this.#pending.size >= CALLS_MAX)
+      return Promise.reject(this.#error('unstarted', 'too many calls wait'))
     const id = this.#nextId++
     const result = Promise.withResolvers<R>()
     const finish = (): void => {
@@ -56,19 +63,19 @@ export class Caller {
       reject(error)
     }
     const onAbort = (): void => abandon(signal?.reason)
-    const cancelTimeout = this.#clock.after(
-      Math.max(0, deadlineMs - this.#clock.monotonicMs()),
-      () => abandon(this.#unanswered('it did not respond in time')),
+    const cancelTimeout = this.#clock.after(timeoutMs, () =>
+      abandon(this.#unanswered('it did not respond in time')),
     )
     signal?.addEventListener('abort', onAbort)
     const pending: Pending = {
+      key: method.key,
       reject,
       resolve: (body, linkVersion) => {
         result.resolve(decode(method.response, versionOn(method.response, linkVersion), body))
         finish()
       },
       send: (link) => {
-        const body = encoded(method.request, request, link.version)
+        const body = encoded(method.request, request as Input<Q>, link.version)
         link.send([encoded(REQUEST_HEADER, { id, key: method.key }), body])
       },
     }
@@ -82,7 +89,7 @@ export class Caller {
     this.#link = link
     for (const pending of this.#pending.values()) this.#send(pending, link)
     return {
-      onFrame: (frame) => this.#onResponse(frame, link.version),
+      onFrame: (frame) => this.#onResponse(frame, link),
       onClose: () => this.fail(this.#unanswered('the connection closed before it responded')),
     }
   }
@@ -94,7 +101,8 @@ export class Caller {
 
   #send(pending: Pending, link: PeerLink): void {
     try {
-      if (link.queuedBytes > QUEUED_BYTES_MAX) pending.reject(this.#retry('its queue is full'))
+      if (link.queuedBytes > QUEUED_BYTES_MAX)
+        pending.reject(this.#error('unstarted', 'its queue is full'))
       else pending.send(link)
     } catch (error) {
       // A request that cannot be encoded fails only its own call.
@@ -102,23 +110,26 @@ export class Caller {
     }
   }
 
-  #onResponse(frame: Uint8Array, linkVersion: number): void {
+  #onResponse(frame: Uint8Array, link: PeerLink): void {
     // The response outlives the borrowed frame.
     const reader = new Reader(new Uint8Array(frame))
     const { id, failure, code, message } = decode(RESPONSE_HEADER, 0, reader)
     const pending = this.#pending.get(id)
-    if (failure === '') pending?.resolve(reader, linkVersion)
-    else if (failure === 'dropped') pending?.reject(this.#unanswered('its response queue is full'))
-    else if (failure === 'kafka') pending?.reject(new KafkaError(code, message))
-    else pending?.reject(new OperatingError(failure as OperatingErrorKind, message))
+    if (pending === undefined) return
+    if (failure === '') pending.resolve(reader, link.version)
+    else if (failure === 'dropped') pending.reject(this.#unanswered('its response queue is full'))
+    else if (failure === 'kafka') pending.reject(new KafkaError(code, message))
+    else {
+      const refusal = refusalOf(message, link.peerId, pending.key)
+      pending.reject(refusal ?? new OperatingError(failure as OperatingErrorKind, message))
+    }
   }
 
-  #unanswered(why: string): OperatingError {
-    const error = this.#retry(why)
-    return this.#link === null ? error : new UnansweredError(error.message)
+  #unanswered(why: string): CallError {
+    return this.#error(this.#link === null ? 'unstarted' : 'unanswered', why)
   }
 
-  #retry(why: string): OperatingError {
-    return new OperatingError('retry', `Cannot call ${this.#target}: ${why}`)
+  #error(failure: CallFailure, why: string): CallError {
+    return new CallError(failure, `Cannot call ${this.#target}: ${why}`)
   }
 }

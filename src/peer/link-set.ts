@@ -7,6 +7,7 @@ import type { Cancel, Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Address, Connection, ConnectionHandler, Network } from '../ports/network.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
+import { CallError } from './calls.ts'
 import { FrameWriter } from './frames.ts'
 import { areOtherClusters } from './handshake.ts'
 import type { LinkEnd, LinkOwner } from './link.ts'
@@ -51,7 +52,7 @@ export interface PeerNetworkOptions {
 export interface DialFailure {
   /** `vacant` means that the host refused the connection, and `reset` that it was cut short. */
   readonly cause: 'vacant' | 'reset' | 'unserved' | 'other'
-  readonly error: OperatingError
+  readonly error: CallError
 }
 
 /** One attempt to open a link. */
@@ -297,8 +298,8 @@ export class LinkSet {
       ? '; the host name does not resolve, so correct the address or its DNS record'
       : '; check that the broker runs and that its internal address is reachable'
     const error = isRefused
-      ? new OperatingError('refused', `${action}: ${why}`, cause)
-      : new OperatingError('retry', `${action}: ${why}${advice}`, cause)
+      ? new CallError('unreachable', `${action}: ${why}`, 'refused', cause)
+      : new CallError('unreachable', `${action}: ${why}${advice}`, 'retry', cause)
     if (isRefused || isUnresolved) this.#log.unreachable(error.message)
     if (why === 'ECONNREFUSED') return { cause: 'vacant', error }
     return { cause: why === 'ECONNRESET' ? 'reset' : 'other', error }
@@ -307,17 +308,17 @@ export class LinkSet {
   #handshakeFailure(action: string, { cause, fault }: LinkEnd): DialFailure {
     if (fault !== null) {
       const { kind, message } = rejectionOf(fault)
-      const error = new OperatingError(kind, `${action}: ${message}`, fault)
+      const error = new CallError('unreachable', `${action}: ${message}`, kind, fault)
       this.#log.unreachable(error.message)
       return { cause: 'other', error }
     }
     if (cause === 'local') {
-      return { cause: 'unserved', error: new OperatingError('retry', `${action}: it is starting`) }
+      return { cause: 'unserved', error: new CallError('unreachable', `${action}: it is starting`) }
     }
     const why =
       'it did not complete the handshake; check that the broker runs, that this is its ' +
       'internal address, and that both sides have matching internal.tls settings'
-    const error = new OperatingError('retry', `${action}: ${why}`)
+    const error = new CallError('unreachable', `${action}: ${why}`)
     return { cause: cause === 'reset' ? 'reset' : 'other', error }
   }
 }

@@ -2,7 +2,7 @@
 // releases meet during an upgrade, so a released method keeps its key and channel, and a key is
 // never reused. test/peer/methods.test.ts lists the keys that are taken.
 import type { Field } from '../wire/schema.ts'
-import type { PeerMethod } from './peers.ts'
+import type { PeerMethod } from './calls.ts'
 
 /** The name, the key and the channel of a method. */
 export type MethodId = readonly [name: string, key: number, channel: 'calls' | 'forward']

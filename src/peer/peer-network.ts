@@ -1,17 +1,18 @@
 // Implements Peers over the Network port. It redials links, opens one link for calls per peer and
 // channel on demand, and probes a peer whose link was reset to learn whether its process is gone.
 import { assert } from '../base/assert.ts'
-import { OperatingError } from '../base/errors.ts'
+import { KafkaError, OperatingError } from '../base/errors.ts'
 import { backoffMs } from '../flow/backoff.ts'
 import type { Cancel } from '../ports/clock.ts'
 import type { Address, Listener } from '../ports/network.ts'
-import type { Input } from '../wire/schema.ts'
 import { Callee } from './callee.ts'
 import { Caller } from './caller.ts'
+import type { CallOptions, MethodHandler, Outcomes, PeerMethod } from './calls.ts'
+import { CALL_MS, CallError } from './calls.ts'
 import type { DialFailure, PeerNetworkOptions } from './link-set.ts'
 import { LinkSet, targetText } from './link-set.ts'
 import { PeerLog } from './peer-log.ts'
-import type { CallOptions, Channel, MethodHandler, OpenLink, PeerMethod, Peers } from './peers.ts'
+import type { Channel, OpenLink, Peers } from './peers.ts'
 import type { PeerProcess } from './processes.ts'
 
 const REDIAL = { firstMs: 20, waitMsMax: 250 }
@@ -94,23 +95,66 @@ export class PeerNetwork implements Peers {
     this.#callee.handle(method, handler)
   }
 
-  callHere<Q, R>(method: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R> {
-    return this.#callee.callHere(method, request, signal)
-  }
-
-  async call<Q, R>(
+  call<Q, R>(
     method: PeerMethod<Q, R>,
     to: number | Address,
-    request: Input<Q>,
-    options: CallOptions,
+    request: Q,
+    options: CallOptions = {},
   ): Promise<R> {
-    if (options.signal?.aborted === true) throw options.signal.reason as Error
+    return to === this.selfId
+      ? this.#callee.callHere(method, request, options.signal)
+      : this.#send(method, to, request, options)
+  }
+
+  async #send<Q, R>(
+    method: PeerMethod<Q, R>,
+    to: number | Address,
+    request: Q,
+    { deadlineMs, timeoutMs = CALL_MS, signal }: CallOptions,
+  ): Promise<R> {
+    if (signal?.aborted === true) throw signal.reason as Error
     if (this.#closing !== null) throw stopping()
-    if (to === this.selfId) throw new OperatingError('retry', `Broker ${to} cannot call itself`)
-    if (options.deadlineMs <= this.#options.clock.monotonicMs()) {
-      throw new OperatingError('retry', `Cannot call ${targetText(to)}: the deadline has passed`)
+    const leftMs =
+      deadlineMs === undefined ? timeoutMs : deadlineMs - this.#options.clock.monotonicMs()
+    if (leftMs <= 0) {
+      throw new CallError('unstarted', `Cannot call ${targetText(to)}: the deadline has passed`)
     }
-    return this.#callerFor(method.channel ?? 'calls', to).call(method, request, options)
+    return this.#callerFor(method.channel ?? 'calls', to).call(method, request, leftMs, signal)
+  }
+
+  async tryCall<Q, R>(
+    method: PeerMethod<Q, R>,
+    to: number,
+    request: Q,
+    options?: CallOptions,
+  ): Promise<R | null> {
+    if (to < 0) return null
+    try {
+      return await this.call(method, to, request, options)
+    } catch (error) {
+      if (error instanceof OperatingError && to !== this.selfId) return null
+      throw error
+    }
+  }
+
+  async callAll<Q, R>(
+    method: PeerMethod<Q, R>,
+    to: readonly number[],
+    request: Q,
+    options?: CallOptions,
+  ): Promise<Outcomes<R>> {
+    const results = await Promise.allSettled(
+      to.map((id) => this.call(method, id, request, options)),
+    )
+    const outcomes: Outcomes<R> = { responses: new Map(), errors: new Map() }
+    for (const [at, result] of results.entries()) {
+      const id = to[at] as number
+      if (result.status === 'fulfilled') outcomes.responses.set(id, result.value)
+      else if (result.reason instanceof OperatingError || result.reason instanceof KafkaError)
+        outcomes.errors.set(id, result.reason)
+      else throw result.reason as Error
+    }
+    return outcomes
   }
 
   onDown(listener: (peerId: number) => void): Cancel {
@@ -187,5 +231,5 @@ export class PeerNetwork implements Peers {
   }
 }
 
-const stopping = (): OperatingError =>
-  new OperatingError('closed', 'Cannot call another broker: this broker is stopping')
+const stopping = (): CallError =>
+  new CallError('stopped', 'Cannot call another broker: this broker is stopping', 'closed')

@@ -1,16 +1,11 @@
 // The interface through which brokers talk to each other, in two styles. A link is an ordered
-// stream of frames, which Raft and replication use. A call is one request and its response. Both
-// run over authenticated connections. PeerNetwork in peer-network.ts is the implementation.
-import { OperatingError } from '../base/errors.ts'
+// stream of frames, which Raft and replication use. A call is one request and its response
+// (calls.ts). Both run over authenticated connections. PeerNetwork is the implementation.
 import type { Cancel } from '../ports/clock.ts'
-import type { Address } from '../ports/network.ts'
-import type { Input, Schema } from '../wire/schema.ts'
+import type { CallChannel, Calls } from './calls.ts'
 
 /** A channel that carries links. */
 export type LinkChannel = 'raft' | 'replication'
-
-/** A channel that carries calls. `forward` is for calls that carry records. */
-export type CallChannel = 'calls' | 'forward'
 
 /** Each channel has its own TCP connection, so heartbeats never queue behind records. */
 export type Channel = LinkChannel | CallChannel
@@ -45,62 +40,12 @@ export interface LinkHandler {
 /** Creates the handler of a new link. It may already send. */
 export type OpenLink = (link: PeerLink) => LinkHandler
 
-/** A remote procedure. Its schemas use the link's version, clamped to their own range. */
-export interface PeerMethod<Q, R> {
-  readonly key: number
-  readonly request: Schema<Q>
-  readonly response: Schema<R>
-  /** Defaults to `calls`. */
-  readonly channel?: CallChannel
-}
-
-/** Serves a method. It owns the request's bytes. `signal` aborts when the caller has given up. */
-export type MethodHandler<Q, R> = (
-  request: Q,
-  from: number,
-  signal: AbortSignal,
-) => Input<R> | Promise<Input<R>>
-
-/** Limits of one call. */
-export interface CallOptions {
-  /** Monotonic time at which the call fails with `retry`. */
-  readonly deadlineMs: number
-  /** Cancels the call, which then throws the abort reason. */
-  readonly signal?: AbortSignal
-}
-
-/** The `retry` error of a call that was sent but got no response. Its handler may have run. */
-export class UnansweredError extends OperatingError {
-  constructor(message: string) {
-    super('retry', message)
-  }
-}
-
-/** Whether a failed call may have run although its handler reported no outcome. */
-export const isUnanswered = (error: unknown): boolean => error instanceof UnansweredError
-
 /** The other brokers of the cluster. */
-export interface Peers {
-  readonly selfId: number
+export interface Peers extends Calls {
   /** Accepts links on a channel. Until then, peers that dial it keep retrying. */
   serve(channel: Channel, accept: OpenLink): void
   /** Keeps one link open until cancelled. Each attempt looks up the peer's address again. */
   dial(channel: Channel, peerId: number, open: OpenLink): Cancel
-  /** Serves a method. Until then, calls of it fail with `retry`. */
-  handle<Q, R>(method: PeerMethod<Q, R>, handler: MethodHandler<Q, R>): void
-  /** Runs this broker's handler. Nothing is encoded, so the handler must return every field. */
-  callHere<Q, R>(method: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R>
-  /**
-   * Calls a method once, on another broker. Rethrows the handler's KafkaError or OperatingError.
-   * Throws `refused` if the peer rejects this broker. Throws `retry` if the peer is unreachable or
-   * does not respond. See `isUnanswered`.
-   */
-  call<Q, R>(
-    method: PeerMethod<Q, R>,
-    to: number | Address,
-    request: Input<Q>,
-    options: CallOptions,
-  ): Promise<R>
   /** Reports a dead process: a link to it was reset, and its port then refused a connection. */
   onDown(listener: (peerId: number) => void): Cancel
 }

@@ -144,7 +144,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'predecessor-unasked': bug(
     'A first batch keeps its place',
     'services/diskless/broker/predecessors',
-    'response?.isFound !== false',
+    'responses.get(id)?.isFound !== false',
     'false',
   ),
   'produce-skips-drain': bug(

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { equalBytes } from '../../src/base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../src/base/errors.ts'
-import { isUnanswered } from '../../src/peer/peers.ts'
+import { failureOf } from '../../src/peer/calls.ts'
 import { ECHO, OTHER, Recorder, Rig, addressOf } from './rig.ts'
 
 async function linked() {
@@ -117,11 +117,60 @@ test('call() tells an unsent call from an unanswered one, whose handler is abort
   errors.push(await rig.call(one, 2, OTHER))
   await time.advance(5)
   expect(errors).toMatchObject(Array(4).fill({ kind: 'retry' }))
-  expect([errors.map(isUnanswered), signals[1]?.aborted]).toEqual([
-    [false, false, true, true],
+  expect([errors.map(failureOf), signals[1]?.aborted]).toEqual([
+    ['unreachable', 'unserved', 'unanswered', 'unanswered'],
     true,
   ])
   expect(await rig.call(one, 2)).toHaveProperty('bytes')
+})
+
+test('call() recognizes the refusal of a released broker, unless a handler passes it on', async () => {
+  const { rig, one, two } = await linked()
+  const released = 'Cannot call broker 2: it does not serve method 2 yet'
+  expect(await rig.call(one, 2, OTHER)).toMatchObject({ message: released, failure: 'unserved' })
+  await rig.start(3)
+  two.peers.handle(OTHER, (request) => two.peers.call(OTHER, 3, request))
+  const passedOn = await rig.call(one, 2, OTHER)
+  expect(String(passedOn)).toContain('broker 3: it does not serve')
+  expect(failureOf(passedOn)).toBeNull()
+})
+
+test('call() runs its own handler without the network', async () => {
+  const { peers } = await new Rig().start(1)
+  const request = { bytes: Uint8Array.of(7) }
+  expect(await peers.call(ECHO, 1, request, { deadlineMs: -1 })).toBe(request)
+  await expect(peers.call(OTHER, 1, request)).rejects.toMatchObject({ failure: 'unserved' })
+})
+
+test("tryCall() returns null for another broker's trouble, but not for its own", async () => {
+  const { one, two, time } = await linked()
+  const request = { bytes: Uint8Array.of(7) }
+  for (const { peers } of [one, two])
+    peers.handle(OTHER, () => Promise.reject(new OperatingError('closed', 'stopping')))
+  const calls = [-1, 2, 3].map((id) => one.peers.tryCall(OTHER, id, request))
+  expect(await time.settle(Promise.all(calls))).toEqual([null, null, null])
+  expect(await time.settle(one.peers.tryCall(ECHO, 2, request))).toEqual(request)
+  await expect(one.peers.tryCall(OTHER, 1, request)).rejects.toThrow('stopping')
+})
+
+test('callAll() returns the outcome of each broker within the time limit', async () => {
+  const { rig, one, two, time } = await linked()
+  const [, four] = [await rig.start(3), await rig.start(4)]
+  const request = { bytes: Uint8Array.of(7) }
+  one.peers.handle(OTHER, (sent) => sent)
+  two.peers.handle(OTHER, () => Promise.reject(new KafkaError(41, 'moved')))
+  four.peers.handle(OTHER, () => new Promise(() => undefined))
+  const startMs = time.nowMs
+  const calling = one.peers.callAll(OTHER, [1, 2, 3, 4, 5], request, { timeoutMs: 300 })
+  const { responses, errors } = await time.settle(calling)
+  expect(time.nowMs - startMs).toBeCloseTo(300)
+  expect([...responses]).toEqual([[1, request]])
+  expect([...errors]).toMatchObject([
+    [2, { code: 41 }],
+    [3, { failure: 'unserved' }],
+    [4, { failure: 'unanswered' }],
+    [5, { failure: 'unreachable' }],
+  ])
 })
 
 test('call() fails at once while the queue is full, and close() fails the rest', async () => {

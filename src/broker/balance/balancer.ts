@@ -1,7 +1,7 @@
 // Balances the cluster from this broker. It asks every live broker for the size and traffic of its
 // replicas, plans, and has the controller start the moves. It also responds to the other brokers.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
+import { KafkaError } from '../../base/errors.ts'
 import type { Move } from '../../cluster/decide/moves/assignments.ts'
 import { decidePlan } from '../../cluster/decide/moves/rebalance.ts'
 import { imageWith } from '../../cluster/decision.ts'
@@ -14,8 +14,8 @@ import { brokerLoads, NO_LOAD, scaleOf } from '../../cluster/placement/load.ts'
 import { isEligible } from '../../cluster/placement/placer.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { failureOf, type PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { statusOf } from '../../replication/status.ts'
@@ -124,27 +124,20 @@ export class Balancer {
 
   /** Throws REQUEST_TIMED_OUT if a broker in service is silent, because it would look idle. */
   async measure(): Promise<Measurement> {
-    const { member, clock } = this.#deps
-    const { peers } = member
-    const deadlineMs = clock.monotonicMs() + REPORT_MS_MAX
+    const { member } = this.#deps
     const image = member.image()
-    const reports = new Map<number, LoadReport>()
+    const ids = image.liveBrokers().map(({ id }) => id)
+    const limits = { timeoutMs: REPORT_MS_MAX }
+    const { responses: reports, errors } = await member.peers.callAll(LOAD_REPORT, ids, {}, limits)
     const unmeasured: number[] = []
-    const ask = async (id: number): Promise<void> => {
-      try {
-        const report =
-          id === peers.selfId ? this.#report() : peers.call(LOAD_REPORT, id, {}, { deadlineMs })
-        reports.set(id, await report)
-      } catch (error) {
-        if (!(error instanceof OperatingError)) throw error
-        if (error.message.includes('not serve method')) unmeasured.push(id)
-        else if (isEligible(image.broker(id))) {
-          const text = `Cannot measure the load of broker ${id}: ${error.message}`
-          throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, text)
-        }
+    for (const [id, error] of errors) {
+      if (error instanceof KafkaError) throw error
+      if (failureOf(error) === 'unserved') unmeasured.push(id)
+      else if (isEligible(image.broker(id))) {
+        const text = `Cannot measure the load of broker ${id}: ${error.message}`
+        throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, text)
       }
     }
-    await Promise.all(image.liveBrokers().map(({ id }) => ask(id)))
     return { image, reports, unmeasured: unmeasured.sort((a, b) => a - b) }
   }
 

@@ -13,7 +13,7 @@ import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { CoordinatorLog } from '../../coordinator/options.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
+import type { PeerMethod } from '../../peer/calls.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import {
   QUERY_TIMEOUT_MS,
@@ -249,7 +249,7 @@ export class ClusterLog {
       kind: 'query',
       local: (target) => this.#reads.bounds(target, call),
       remote: async (send, target) => {
-        const { start, end, localStart } = await send(methods.BOUNDS, queryOf(target, call))
+        const { start, end, localStart = start } = await send(methods.BOUNDS, queryOf(target, call))
         return { start, end, ...(localStart > start && { localStart }) }
       },
     })
@@ -284,9 +284,10 @@ export class ClusterLog {
       ...call
     }: Call & { readonly check?: (response: R) => R } = {},
   ): Promise<R> {
+    const { peers } = this.#deps.member
     return this.route(where, call, {
       kind,
-      local: () => this.#deps.member.peers.callHere(method, request, call.signal).then(check),
+      local: () => peers.call(method, peers.selfId, request, call).then(check),
       remote: (send) => send(method, request as Input<Q>).then(check),
     })
   }

@@ -1,7 +1,7 @@
 // The calls with which ClusterLog forwards an operation to the leader of a partition. Durations
 // travel instead of deadlines, because clocks differ. Release 0.2.0 ignores tagged fields.
+import type { PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
 import type { Appended, ReadRequest } from '../../ports/upstream.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { Target } from './partition-lookup.ts'
@@ -92,7 +92,7 @@ export const READ: PeerMethod<
 )
 
 /** Forwards `ClusterLog.bounds`. `localStart` is 0 if all records are on the leader's disk. */
-export const BOUNDS: PeerMethod<Query, Range & { readonly localStart: number }> = peerMethod(
+export const BOUNDS: PeerMethod<Query, Range & { readonly localStart?: number }> = peerMethod(
   ['ForwardBounds', 62, 'forward'],
   [...TARGET, ISOLATION],
   [...RANGE, ['localStart', 'int64']],

@@ -11,7 +11,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { backoffMs } from '../../flow/backoff.ts'
-import { isUnanswered, type PeerMethod } from '../../peer/peers.ts'
+import { failureOf, type PeerMethod } from '../../peer/calls.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, type Call, type CallWithDeadline } from '../../ports/upstream.ts'
@@ -178,7 +178,11 @@ export class Router {
     const options = { deadlineMs: deadlineMs + RESPONSE_GRACE_MS, signal: attempt.signal }
     const at = { ...target, leftMs: Math.max(0, deadlineMs - clock.monotonicMs()) }
     forwarded.value++
-    const call = operation.remote((rpc, body) => member.peers.call(rpc, leader, body, options), at)
+    // The leader is another broker, so the encoder fills in the fields that a request omits.
+    const call = operation.remote(
+      (rpc, body) => member.peers.call(rpc, leader, body as never, options),
+      at,
+    )
     this.#calls.add(call)
     try {
       return await call
@@ -219,7 +223,7 @@ export class Router {
 
 /** Translates the failure of a forwarded call into the errors of the Upstream port. */
 function forwardingError(error: Error, leader: number, isWrite: boolean, aborted: boolean): Error {
-  if (isWrite && (aborted || isUnanswered(error))) {
+  if (isWrite && (aborted || failureOf(error) === 'unanswered')) {
     const text = `Broker ${leader} did not respond, but may have applied the request`
     return new OperatingError('fenced', text, error)
   }

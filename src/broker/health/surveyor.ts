@@ -12,8 +12,8 @@ import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { failureOf, type CallOptions, type PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { CallOptions, PeerMethod } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import {
   diskFields,
@@ -214,12 +214,10 @@ export class Surveyor {
 
   async #ask(id: number, isCareful: boolean, limits: CallOptions): Promise<Report> {
     const { peers } = this.#deps.member
-    if (id === peers.selfId) return this.#report(isCareful)
     try {
       return await peers.call(HEALTH_REPORT, id, { isCareful }, limits)
     } catch (error) {
-      if (!(error instanceof OperatingError && error.message.includes('not serve method')))
-        throw error
+      if (failureOf(error) !== 'unserved') throw error
     }
     const older = isCareful ? await peers.call(SYNC_REPORT, id, {}, limits) : null
     return {

@@ -1,7 +1,7 @@
 // The call between brokers for `tier adopt`. adoption.ts has both sides, and loads on first use.
 import type { Adopted } from '../../cluster/decide/history.ts'
+import type { PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 
 /** A leader's finding on one partition. Its text is empty if the archive is the log's own. */

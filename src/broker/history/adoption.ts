@@ -32,7 +32,6 @@ import type { PartitionTier } from '../../tier/partition-tier.ts'
 import { PageCache } from '../../tier/read/page-cache.ts'
 import type { ArchiveView } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
-import { atBroker } from '../cluster-log/serve-method.ts'
 import { keyOf } from '../../services/restore/broker/moments/context.ts'
 import { COMPARE_WITH_BUCKET, type Comparison } from './adoption-method.ts'
 import { noteAhead } from './history.ts'
@@ -71,11 +70,11 @@ async function plan(
 ): Promise<{ items: Adopted[]; outcomes: Outcome[]; replaced: Comparison[] }> {
   const { member, ports, tiering } = broker
   const image = member.image()
-  const calling = { peers: member.peers, clock: ports.clock }
+  const limits = { timeoutMs: COMPARE_MS }
   const responses = await Promise.all(
     image
       .liveBrokers()
-      .map(({ id }) => atBroker(calling, id, COMPARE_WITH_BUCKET, { ahead }, COMPARE_MS)),
+      .map(({ id }) => member.peers.tryCall(COMPARE_WITH_BUCKET, id, { ahead }, limits)),
   )
   const found = new Map(
     responses

@@ -1,6 +1,6 @@
 // The call with which a broker runs the task of an admin route on another. Both sides are JSON.
+import type { PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
 
 /** A task with its caller and input, or its result. */
 export interface Json {

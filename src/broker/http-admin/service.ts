@@ -2,8 +2,8 @@
 // its caller, so each broker checks the rights and audits for itself.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { isUnanswered } from '../../peer/peers.ts'
+import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { failureOf } from '../../peer/calls.ts'
 import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin/routes.ts'
 import { GROUPS } from '../../services/groups/broker/admin/handlers.ts'
 import { LINKS } from '../../services/links/broker/admin.ts'
@@ -57,8 +57,8 @@ const unpack = ({ json }: Json): unknown =>
 const outdated = (broker: string): KafkaError =>
   new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `${broker} is starting or runs an older release.`)
 
-const lacksMethod = (error: unknown): boolean =>
-  error instanceof OperatingError && error.message.includes('not serve method')
+const down = (broker: number): OperatingError =>
+  new OperatingError('retry', `Broker ${broker} is down.`)
 
 /** The admin routes of one broker. */
 export class AdminService {
@@ -106,12 +106,12 @@ export class AdminService {
     return {
       everywhere: (task, input, brokers) => this.#gather(orderOf(task, input), brokers),
       on: async (broker, task, input, kind = 'query') =>
-        unpack(await this.#send(broker, orderOf(task, input), CALL_MS, kind)) as never,
+        unpack(await this.#send(broker, orderOf(task, input), kind)) as never,
       atLeader: async (place, task, input, kind = 'query') => {
         const order = orderOf(task, input)
         const routed = this.#deps.log.atLeader(place, RUN_ADMIN_TASK, order, kind)
         const result = await routed.catch((error: unknown) => {
-          throw lacksMethod(error) ? outdated('The broker in charge') : error
+          throw failureOf(error) === 'unserved' ? outdated('The broker in charge') : error
         })
         return unpack(result) as never
       },
@@ -121,37 +121,44 @@ export class AdminService {
   async #gather<Result>(order: Json, wanted?: Iterable<number>): Promise<Gathered<Result>> {
     const all = this.#deps.api.image().state.brokers.keys()
     const brokers = [...new Set(wanted ?? all)].sort((a, b) => a - b)
-    const results = await Promise.allSettled(
-      brokers.map((broker) => this.#send(broker, order, GATHER_MS, 'query')),
+    const { responses, errors } = await this.#deps.member.peers.callAll(
+      RUN_ADMIN_TASK,
+      brokers.filter((broker) => this.#isUp(broker)),
+      order,
+      { timeoutMs: GATHER_MS },
     )
-    const answers = new Map<number, Result>()
-    const missing: MissingBroker[] = []
-    results.forEach((result, index) => {
-      const broker = must(brokers[index], 'Each result has a broker')
-      if (result.status === 'fulfilled') return answers.set(broker, unpack(result.value) as Result)
-      const error: unknown = result.reason
-      const isOutdated = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
-      if (!isOutdated && !(error instanceof OperatingError)) throw error
-      return missing.push({ broker, reason: error.message.replace(/\.?$/, '.') })
+    const answers = new Map(Array.from(responses, ([id, json]) => [id, unpack(json) as Result]))
+    const missing = brokers.flatMap((broker): MissingBroker[] => {
+      if (answers.has(broker)) return []
+      const error = this.#explain(broker, errors.get(broker) ?? down(broker), 'query')
+      if (error instanceof KafkaError && error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
+      return [{ broker, reason: error.message.replace(/\.?$/, '.') }]
     })
     return { answers, missing }
   }
 
-  async #send(broker: number, order: Json, ms: number, kind: 'query' | 'write'): Promise<Json> {
-    const { member, ports } = this.#deps
-    if (broker === member.peers.selfId) return this.run(order)
-    if (!member.image().isLive(broker))
-      throw new OperatingError('retry', `Broker ${broker} is down.`)
-    try {
-      const deadlineMs = ports.clock.monotonicMs() + ms
-      return await member.peers.call(RUN_ADMIN_TASK, broker, order, { deadlineMs })
-    } catch (error) {
-      if (lacksMethod(error)) throw outdated(`Broker ${broker}`)
-      // Other errors are the task's own.
-      if (!(error instanceof OperatingError && error.message.startsWith('Cannot call'))) throw error
-      const isUnknown = kind === 'write' && isUnanswered(error)
-      const text = `Broker ${broker} did not answer${isUnknown ? ', but may have acted' : ''}.`
-      throw new OperatingError(isUnknown ? 'fenced' : 'retry', text, error)
-    }
+  async #send(broker: number, order: Json, kind: 'query' | 'write'): Promise<Json> {
+    const { peers } = this.#deps.member
+    if (!this.#isUp(broker)) throw down(broker)
+    return peers
+      .call(RUN_ADMIN_TASK, broker, order, { timeoutMs: CALL_MS })
+      .catch((error: unknown) => {
+        throw this.#explain(broker, asError(error), kind)
+      })
+  }
+
+  #isUp(broker: number): boolean {
+    const { member } = this.#deps
+    return broker === member.peers.selfId || member.image().isLive(broker)
+  }
+
+  /** Words a failed call for the user. A task's own error and a connection's advice stay. */
+  #explain(broker: number, error: Error, kind: 'query' | 'write'): Error {
+    const failure = broker === this.#deps.member.peers.selfId ? null : failureOf(error)
+    if (failure === null || failure === 'unreachable') return error
+    if (failure === 'unserved') return outdated(`Broker ${broker}`)
+    const isUnknown = kind === 'write' && failure === 'unanswered'
+    const text = `Broker ${broker} did not answer${isUnknown ? ', but may have acted' : ''}.`
+    return new OperatingError(isUnknown ? 'fenced' : 'retry', text, error)
   }
 }

@@ -7,7 +7,7 @@ import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { scrubOffsetFiles } from '../../log/scrub/offset-files.ts'
 import { scrubSegment } from '../../log/scrub/segment-check.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
-import type { Peers } from '../../peer/peers.ts'
+import type { Calls } from '../../peer/calls.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { compareReplicas } from '../../replication/digest/comparison.ts'
 import type { Replica } from '../../replication/replica.ts'
@@ -32,7 +32,7 @@ export interface IndexesCompared {
 /** The components that a scrub uses. */
 export interface ScrubDeps {
   readonly partitions: Partitions
-  readonly peers: Pick<Peers, 'selfId' | 'call' | 'handle'>
+  readonly peers: Calls
   readonly telemetry: Telemetry
   readonly fileChecks: readonly FileCheck[]
   /** Yields nothing unless the partition belongs to a table. */

@@ -70,13 +70,9 @@ export class Sessions {
   async reach(): Promise<Reach> {
     const { peers } = this.#member
     const image = this.#member.image()
-    const deadlineMs = this.#clock.monotonicMs() + REACH_MS
     const ids = image.brokers().flatMap(({ id }) => (id === peers.selfId ? [] : id))
-    const answers = await Promise.allSettled(
-      ids.map((id) => peers.call(AWAIT_IMAGE, id, { version: image.version }, { deadlineMs })),
-    )
-    return {
-      unconfirmed: ids.filter((id, at) => answers[at]?.status !== 'fulfilled' || !image.isLive(id)),
-    }
+    const request = { version: image.version }
+    const { errors } = await peers.callAll(AWAIT_IMAGE, ids, request, { timeoutMs: REACH_MS })
+    return { unconfirmed: ids.filter((id) => errors.has(id) || !image.isLive(id)) }
   }
 }

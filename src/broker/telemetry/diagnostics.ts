@@ -1,11 +1,11 @@
 // Gathers a broker's facts for `stratalog doctor`, and tests its connections to the other brokers.
 // Requests share one run of the tests, so clients cannot multiply their load on disk and network.
-import { OperatingError, asError } from '../../base/errors.ts'
+import { asError } from '../../base/errors.ts'
 import { VERSION } from '../../base/version.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
+import { failureOf, type Calls, type PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod, Peers } from '../../peer/peers.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { MachineFacts } from '../../ports/machine.ts'
 import { BULK_BYTES, type Diagnostics, type LinkReport } from '../../wire/diagnostics.ts'
@@ -27,7 +27,7 @@ const PING: PeerMethod<{ readonly payload: Uint8Array }, object> = peerMethod(
 /** The components that `serveDiagnostics` reads. */
 export interface DiagnosticsDeps {
   readonly clock: Clock
-  readonly peers: Pick<Peers, 'selfId' | 'call' | 'handle'>
+  readonly peers: Calls
   readonly settings: Settings
   readonly image: () => ClusterImage
   readonly inspectMachine: (() => Promise<MachineFacts>) | undefined
@@ -76,11 +76,10 @@ async function testLink({ clock, peers }: DiagnosticsDeps, to: number): Promise<
   const ping = async (payload: Uint8Array): Promise<number> => {
     const startMs = clock.monotonicMs()
     try {
-      await peers.call(PING, to, { payload }, { deadlineMs: startMs + CALL_MS_MAX })
+      await peers.call(PING, to, { payload }, { timeoutMs: CALL_MS_MAX })
     } catch (error) {
       // An older broker refuses the call, which is a round trip too.
-      if (!(error instanceof OperatingError && error.message.includes('not serve method')))
-        throw error
+      if (failureOf(error) !== 'unserved') throw error
     }
     return clock.monotonicMs() - startMs
   }

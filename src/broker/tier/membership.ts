@@ -4,12 +4,12 @@
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import type { Peers } from '../../peer/peers.ts'
+import type { Calls } from '../../peer/calls.ts'
 
 /** The parts of a cluster member that the tier uses. */
 export interface TierMember {
   image(): ClusterImage
-  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
+  readonly peers: Calls
   readonly controller: Pick<ControllerApi, 'setProperty' | 'alterConfigs'>
   readonly incarnation: string
   readonly isController: boolean

@@ -268,12 +268,8 @@ export class ClusterMember {
   describeQuorum(
     deadlineMs: number = this.#context.clock.monotonicMs() + this.#context.options.sessionMs,
   ): Promise<QuorumStatus> {
-    const { forwarder, steward } = this.#running
-    return forwarder.atController(
-      async (id, limits) =>
-        id === this.peers.selfId
-          ? steward.status()
-          : this.peers.call(QUORUM_STATUS, id, {}, limits),
+    return this.#running.forwarder.atController(
+      (id, limits) => this.peers.call(QUORUM_STATUS, id, {}, limits),
       deadlineMs,
     )
   }

@@ -136,15 +136,14 @@ export class Discovery {
    * first member has. Throws `refused` if this broker is a duplicate.
    */
   async greet(log: LogState): Promise<Round> {
-    const { peers, clock, signal, options, conditions } = this.#context
+    const { peers, signal, options, conditions } = this.#context
     const hello = { ...log, sender: this.#book.self, clusterId: this.#book.clusterId }
     const timeoutMs = 2 * options.sessionMs
-    const deadlineMs = clock.monotonicMs() + timeoutMs
     const targets = this.#targets(log.voters)
     const welcomes: Welcome[] = []
     const errors: Error[] = []
     for (const to of targets) {
-      const call = peers.call(HELLO, to, hello, { deadlineMs }).then(
+      const call = peers.call(HELLO, to, hello, { timeoutMs }).then(
         (welcome) => welcomes.push(welcome),
         (error: unknown) => errors.push(asError(error)),
       )

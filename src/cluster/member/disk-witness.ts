@@ -38,22 +38,20 @@ export class DiskWitness {
     if (this.#isWriting || nowMs < this.#dueMs || !this.#isRegistered(this.#book.self)) return
     this.#dueMs = nowMs + INTERVAL_MS
     this.#isWriting = true
-    this.#context.background(this.#report().finally(() => (this.#isWriting = false)))
+    const reported = this.#book.advanceRun().then(() => this.#context.background(this.#report()))
+    this.#context.background(reported.finally(() => (this.#isWriting = false)))
   }
 
   /** Exposes every snapshot from before the call. Resolves once the voters have responded. */
   async finish(): Promise<void> {
-    await Promise.allSettled(await this.#report())
+    await this.#book.advanceRun()
+    await this.#report()
   }
 
-  async #report(): Promise<Promise<unknown>[]> {
-    const { clock, options, peers } = this.#context
-    await this.#book.advanceRun()
-    const limits = { deadlineMs: clock.monotonicMs() + INTERVAL_MS }
+  #report(): Promise<unknown> {
+    const { options, peers } = this.#context
     const others = voterIds(this.#quorum.driver.members).filter((id) => id !== options.nodeId)
-    const calls = others.map((id) => peers.call(REPORT_RUN, id, this.#book.self, limits))
-    for (const call of calls) this.#context.background(call)
-    return calls
+    return peers.callAll(REPORT_RUN, others, this.#book.self, { timeoutMs: INTERVAL_MS })
   }
 
   #record(sender: BrokerProcess): void {

@@ -1,7 +1,7 @@
 // The calls between the members of a cluster, as schema tables. All are flexible, so a later
 // version can add tagged fields that this one skips.
+import type { PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
-import type { PeerMethod } from '../../peer/peers.ts'
 import type { Field } from '../../wire/schema.ts'
 import type { BrokerProcess, Founder, PeerAddress } from './member-state.ts'
 

@@ -14,11 +14,10 @@ const missText = (id: number): string => `cannot reach broker ${id} at `
 
 /** Asks which process listens at an address. Returns the error if none responds in a session. */
 export function identify(
-  { peers, clock, options }: MemberContext,
+  { peers, options }: MemberContext,
   { host, port }: Address,
 ): Promise<BrokerProcess | Error> {
-  const deadlineMs = clock.monotonicMs() + options.sessionMs
-  return peers.call(IDENTIFY, { host, port }, {}, { deadlineMs }).catch(asError)
+  return peers.call(IDENTIFY, { host, port }, {}, { timeoutMs: options.sessionMs }).catch(asError)
 }
 
 /** Throws `retry` unless `reached`, a result of `identify`, is broker `peer`. */

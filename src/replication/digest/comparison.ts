@@ -130,8 +130,7 @@ class Comparison {
     if (id === host.selfId) return digestOf(this.#replica, request, pace)
     if (this.#unreachable.has(id) || host.links.to(id) === undefined) return NO_DIGEST
     try {
-      const deadlineMs = host.store.clock.monotonicMs() + CALL_MS
-      return await peers.call(DIGEST_RANGE, id, request, { deadlineMs, signal })
+      return await peers.call(DIGEST_RANGE, id, request, { timeoutMs: CALL_MS, signal })
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       this.#unreachable.add(id)

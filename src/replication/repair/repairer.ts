@@ -229,8 +229,7 @@ class Sources {
     try {
       if (id === host.selfId) return await readCopy(this.#replica, request, signal)
       if (host.links.to(id) === undefined) return NO_COPY
-      const deadlineMs = host.store.clock.monotonicMs() + CALL_MS
-      return await this.#peers.call(COPY_BATCHES, id, request, { deadlineMs, signal })
+      return await this.#peers.call(COPY_BATCHES, id, request, { timeoutMs: CALL_MS, signal })
     } catch (error) {
       signal.throwIfAborted()
       if (error instanceof OperatingError || error instanceof KafkaError) return NO_COPY

@@ -1,6 +1,6 @@
 // Tests the admin routes of topics and of the cluster on a simulated cluster, through a standalone
 // gateway. Partition N of `orders` is led by broker N + 1.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { RUN_ADMIN_TASK } from '../../../src/broker/http-admin/methods.ts'
 import type { ClusterStatus, Traffic } from '../../../src/ports/admin/cluster.ts'
 import type * as types from '../../../src/ports/admin/topics.ts'
@@ -121,12 +121,14 @@ test('a broker that hangs, is dead or is older gives a partial answer that says 
   Stage.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     await fill(http)
-    const { key } = RUN_ADMIN_TASK
+    const { peers } = cluster.machine(1).broker.member
+    const call = peers.call.bind(peers)
     // The other brokers lack a method with this key.
-    Object.assign(RUN_ADMIN_TASK, { key: 9999 })
-    const older = await get<types.TopicDetail>(http, ORDERS).finally(() =>
-      Object.assign(RUN_ADMIN_TASK, { key }),
-    )
+    const calls = vi.spyOn(peers, 'call').mockImplementation((method, to, ...rest) => {
+      const isLacking = method.key === RUN_ADMIN_TASK.key && to !== 1
+      return call(isLacking ? { ...method, key: 9999 } : method, to, ...rest)
+    })
+    const older = await get<types.TopicDetail>(http, ORDERS).finally(() => calls.mockRestore())
     expect(older.usage?.records).toBe(1)
     expect(older.missing[0]?.reason).toBe('Broker 2 is starting or runs an older release.')
 

@@ -112,12 +112,9 @@ export class ControllerService {
   }
 
   async #spread(image: ClusterImage): Promise<void> {
-    const { peers, clock } = this.#context
+    const { peers } = this.#context
     const { version } = image
-    const deadlineMs = clock.monotonicMs() + SPREAD_WAIT_MS
-    const others = image.liveBrokers().filter(({ id }) => id !== peers.selfId)
-    await Promise.allSettled(
-      others.map(({ id }) => peers.call(AWAIT_IMAGE, id, { version }, { deadlineMs })),
-    )
+    const others = image.liveBrokers().flatMap(({ id }) => (id === peers.selfId ? [] : id))
+    await peers.callAll(AWAIT_IMAGE, others, { version }, { timeoutMs: SPREAD_WAIT_MS })
   }
 }

@@ -4,7 +4,6 @@
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../base/errors.ts'
 import { backoffMs } from '../../../flow/backoff.ts'
-import type { CallOptions } from '../../../peer/peers.ts'
 import type { ControllerApi } from '../../controller-api.ts'
 import { CONTROLLER_METHODS } from '../../controller-api.ts'
 import type { MemberContext } from '../context.ts'
@@ -28,6 +27,9 @@ export const isTransient = (error: unknown): boolean =>
   error instanceof KafkaError
     ? error.code === ErrorCode.NOT_CONTROLLER || error.code === ErrorCode.REQUEST_TIMED_OUT
     : error instanceof OperatingError
+
+/** The limits of one attempt. */
+type Limits = Readonly<{ deadlineMs: number; signal: AbortSignal }>
 
 const timedOut = (text: string): KafkaError => new KafkaError(ErrorCode.REQUEST_TIMED_OUT, text)
 
@@ -74,7 +76,7 @@ export class Forwarder {
 
   /** Repeats `attempt` until it succeeds. Its signal aborts when the controller changes. */
   async atController<T>(
-    attempt: (controllerId: number, limits: CallOptions) => Promise<T>,
+    attempt: (controllerId: number, limits: Limits) => Promise<T>,
     deadlineMs: number = this.#context.clock.monotonicMs() + this.#context.options.requestTimeoutMs,
   ): Promise<T> {
     const { clock, conditions, signal } = this.#context
@@ -116,7 +118,7 @@ export class Forwarder {
   }
 
   async #attempt<T>(
-    attempt: (controllerId: number, limits: CallOptions) => Promise<T>,
+    attempt: (controllerId: number, limits: Limits) => Promise<T>,
     controllerId: number,
     deadlineMs: number,
   ): Promise<T> {

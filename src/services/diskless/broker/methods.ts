@@ -1,8 +1,8 @@
 // The calls between brokers for diskless topics. Only ReadPack carries records, and it stays within
 // a zone.
 import type { PartitionIdentity } from '../../../log/store/log-host.ts'
+import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
-import type { PeerMethod } from '../../../peer/peers.ts'
 import type { Need } from '../core/eras.ts'
 import type { Reading, Span } from '../core/pack.ts'
 import type { Epochs } from '../../../tier/manifest/departure.ts'

@@ -14,7 +14,6 @@ import type { Counter } from '../../../ports/telemetry.ts'
 import type { PackId, Pointer } from '../../../record/placeholder.ts'
 import { holdsSpan, type PackSource, type Reading, type Span } from '../core/pack.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
-import { serveMethod } from '../../../broker/cluster-log/serve-method.ts'
 import { READ_PACK } from './methods.ts'
 import type { PackStores } from './pack-stores.ts'
 
@@ -46,7 +45,6 @@ export class PackCache implements PackSource {
   readonly #spanReads = new Semaphore({ unitsMax: SPAN_READS_MAX, waitersMax: WAITERS_MAX })
   readonly #reads: Readonly<Record<'memory' | 'zone' | 'store', Counter>>
   readonly #misses: Counter
-  readonly #askKeeper
 
   constructor(broker: Shared, stores: PackStores) {
     const { telemetry } = broker.ports
@@ -70,7 +68,7 @@ export class PackCache implements PackSource {
     telemetry.gauge('stratalog_diskless_cache_bytes', 'Bytes of packs in memory.', () => {
       return this.#cached.size
     })
-    this.#askKeeper = serveMethod(broker, READ_PACK, async (request) => ({
+    broker.member.peers.handle(READ_PACK, async (request) => ({
       bytes: (await this.#readKept(request, request)) ?? new Uint8Array(0),
     }))
   }
@@ -119,7 +117,8 @@ export class PackCache implements PackSource {
     const { member, ports } = this.#broker
     const { topicId, isArchiving = false } = reading
     if (keeper !== member.peers.selfId) {
-      const response = await this.#askKeeper(keeper, { ...span, topicId, isArchiving })
+      const request = { ...span, topicId, isArchiving }
+      const response = await member.peers.tryCall(READ_PACK, keeper, request)
       if (response !== null && holdsSpan(ports.crypto, span, response.bytes)) {
         this.#reads.zone.value++
         return response.bytes

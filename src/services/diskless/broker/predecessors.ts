@@ -5,7 +5,6 @@ import * as header from '../../../record/header.ts'
 import { isSuccessor } from '../../../record/placeholder.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
-import { serveMethod } from '../../../broker/cluster-log/serve-method.ts'
 import { FIND_PREDECESSOR } from './methods.ts'
 import type { Writer } from './writer.ts'
 
@@ -17,15 +16,14 @@ const startsLate = ({ log }: Partition, placeholder: Uint8Array): boolean =>
 /** Both sides of that question on one broker. */
 export class Predecessors {
   readonly #broker: Shared
-  readonly #ask
   /** For each placeholder that was asked about, whether an earlier batch may exist. */
   readonly #answers = new WeakMap<Uint8Array, boolean>()
 
   constructor(broker: Shared, writer: Writer) {
     this.#broker = broker
-    this.#ask = serveMethod(broker, FIND_PREDECESSOR, (request) =>
-      Promise.resolve({ isFound: writer.hasPredecessor(request, request.placeholder) }),
-    )
+    broker.member.peers.handle(FIND_PREDECESSOR, (request) => ({
+      isFound: writer.hasPredecessor(request, request.placeholder),
+    }))
   }
 
   /** Resolves once `isAwaited` can decide. Returns null if it already can. */
@@ -33,9 +31,10 @@ export class Predecessors {
     if (!startsLate(to, placeholder)) return null
     if (isSuccessor(placeholder) || this.#answers.has(placeholder)) return null
     const request = { topicId: to.topicId, index: to.index, placeholder }
-    const brokers = this.#broker.member.image().liveBrokers()
-    return Promise.all(brokers.map(({ id }) => this.#ask(id, request))).then((responses) => {
-      const mayExist = responses.some((response) => response?.isFound !== false)
+    const { member } = this.#broker
+    const ids = Array.from(member.image().liveBrokers(), ({ id }) => id)
+    return member.peers.callAll(FIND_PREDECESSOR, ids, request).then(({ responses }) => {
+      const mayExist = ids.some((id) => responses.get(id)?.isFound !== false)
       this.#answers.set(placeholder, mayExist)
     })
   }

@@ -8,7 +8,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
-import { isUnanswered } from '../../../peer/peers.ts'
+import { failureOf } from '../../../peer/calls.ts'
 import { PLACEHOLDER_BYTES } from '../../../record/placeholder.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import { OVERTAKES } from '../../../broker/append/admission.ts'
@@ -107,24 +107,21 @@ export class Relay {
   }
 
   async #send({ leader, origin, entries }: Call): Promise<void> {
-    const { member, ports } = this.#broker
-    const { peers } = member
+    const { peers } = this.#broker.member
     const indexes = entries.map(({ index }) => index)
     const placeholders = concatBytes(entries.map(({ placeholder }) => placeholder))
     const tickets = entries.flatMap(({ ticket }, at) => (ticket ? { at, ticket } : []))
     const request = { ...origin, indexes, placeholders, tickets }
     const abort = new AbortController()
-    const options = { deadlineMs: ports.clock.monotonicMs() + CALL_MS, signal: abort.signal }
+    const options = { timeoutMs: CALL_MS, signal: abort.signal }
     let results: readonly Placement[] = []
     let failure = failed(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#running.set(abort, leader)
     try {
-      if (leader === peers.selfId)
-        ({ results } = await peers.callHere(APPEND_PLACEHOLDERS, request))
-      else if (leader >= 0)
+      if (leader >= 0)
         ({ results } = await peers.call(APPEND_PLACEHOLDERS, leader, request, options))
     } catch (error) {
-      const isUnsent = error instanceof OperatingError && !isUnanswered(error)
+      const isUnsent = error instanceof OperatingError && failureOf(error) !== 'unanswered'
       if (!isUnsent || abort.signal.aborted) failure = failed(ErrorCode.REQUEST_TIMED_OUT)
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
     } finally {

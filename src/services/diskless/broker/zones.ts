@@ -17,7 +17,6 @@ import type {
   ZoneRoutes,
 } from '../../../broker/append/diskless-port.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
-import { atBroker, serveMethod } from '../../../broker/cluster-log/serve-method.ts'
 import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
 import { answerQuery, unanswered } from '../../../broker/partitions/offset-queries.ts'
 import { standInOf } from '../../../broker/partitions/topic-rules.ts'
@@ -57,12 +56,11 @@ export class Zones implements ZoneRoutes {
   readonly #troubles = new Cache<string, { sinceMs: number; lastMs: number }>({
     entriesMax: CLIENTS_MAX,
   })
-  readonly #routeDirectly
 
   constructor(broker: Shared) {
     const { member, partitions, ports } = broker
     this.#broker = broker
-    this.#routeDirectly = serveMethod(broker, ROUTE_DIRECTLY, async ({ client, others }) => {
+    member.peers.handle(ROUTE_DIRECTLY, async ({ client, others }) => {
       this.#direct.set(client, ports.clock.monotonicMs() + DIRECT_MS)
       await this.#tell(others, client)
       return {}
@@ -117,24 +115,23 @@ export class Zones implements ZoneRoutes {
     const others = await this.#tell([selfId, ...ids], client)
     const third = ids.find((id) => !others.includes(id))
     if (others.length > 0 && third !== undefined)
-      await this.#routeDirectly(third, { client, others })
+      await member.peers.tryCall(ROUTE_DIRECTLY, third, { client, others })
   }
 
   /** Returns the brokers that did not respond. */
   async #tell(ids: readonly number[], client: string): Promise<number[]> {
-    const calls = ids.map((id) => this.#routeDirectly(id, { client, others: [] }))
-    const responses = await Promise.all(calls)
-    return ids.filter((_, i) => responses[i] === null)
+    const { peers } = this.#broker.member
+    const { errors } = await peers.callAll(ROUTE_DIRECTLY, ids, { client, others: [] })
+    return [...errors.keys()]
   }
 
   ask(client: Client, query: OffsetQuery): Promise<OffsetAnswer> | null {
-    const { member, ports } = this.#broker
+    const { member } = this.#broker
     const { peers } = member
     const topic = member.image().topicByName(query.topic)
     const leader = topic?.partitions.get(query.index)?.leader ?? peers.selfId
     if (leader === peers.selfId || !this.covers(topic) || this.hintOf(client) === null) return null
-    const asking = atBroker({ peers, clock: ports.clock }, leader, ASK_OFFSET, query, QUERY_MS)
-    return asking.then((answer) => {
+    return peers.tryCall(ASK_OFFSET, leader, query, { timeoutMs: QUERY_MS }).then((answer) => {
       if (answer === null) this.cannotServe(client, false)
       return answer ?? unanswered(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     })

@@ -2,13 +2,12 @@
 // leadership of `__consumer_offsets` moves. It also reaches the coordinators of other brokers, for
 // FindCoordinator and for the snapshots in the bucket.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { atBroker } from '../../../broker/cluster-log/serve-method.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { OFFSETS_TOPIC } from '../../../cluster/topic-name.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
 import { sleep } from '../../../flow/backoff.ts'
-import type { Peers } from '../../../peer/peers.ts'
+import type { Calls } from '../../../peer/calls.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { GroupCoordinator } from '../core/coordinator.ts'
 import { AWAIT_GROUPS, READ_GROUPS } from './peer-methods.ts'
@@ -21,7 +20,7 @@ const TURN_RECORDS = 100
 /** Dependencies of Coordinators. */
 export interface CoordinatorsDeps {
   readonly groups: GroupCoordinator
-  readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
+  readonly peers: Calls
   readonly clock: Clock
   image(): ClusterImage
 }
@@ -79,7 +78,7 @@ export class Coordinators {
       Array.from(this.#byLeader(indexes), ([leader, partitions]) =>
         leader === peers.selfId
           ? groups.runtime.awaitLoad(partitions)
-          : atBroker(this.#deps, leader, AWAIT_GROUPS, { partitions }, CALL_MS),
+          : peers.tryCall(AWAIT_GROUPS, leader, { partitions }, { timeoutMs: CALL_MS }),
       ),
     )
   }
@@ -87,12 +86,13 @@ export class Coordinators {
   /** Reads the groups of all brokers. */
   async collect(): Promise<CollectedGroups> {
     const { peers, clock } = this.#deps
+    const limits = { timeoutMs: CALL_MS }
     const length = this.#deps.image().topicByName(OFFSETS_TOPIC)?.partitions.size ?? 0
     const collected = Array.from({ length }, (): CollectedGroups[number] => null)
     await Promise.all(
       Array.from(this.#byLeader(collected.keys()), async ([leader, partitions]) => {
         for (const partition of partitions) {
-          const response = await atBroker(this.#deps, leader, READ_GROUPS, { partition }, CALL_MS)
+          const response = await peers.tryCall(READ_GROUPS, leader, { partition }, limits)
           if (response === null) return
           collected[partition] = response.records
           // A call to this broker gives its clients no turn.

@@ -1,8 +1,8 @@
 // The calls that a broker makes to the group coordinators of other brokers. Partitions are those of
 // `__consumer_offsets`. coordinators.ts and broker/upstream.ts serve them.
 import type { KeyValue } from '../../../coordinator/batches.ts'
+import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
-import type { PeerMethod } from '../../../peer/peers.ts'
 import type { GroupOffset } from '../../../ports/upstream.ts'
 import type { Field } from '../../../wire/schema.ts'
 

@@ -1,7 +1,7 @@
 // The parts of a broker that links use, and the one call between their parts on different brokers.
 import type { Shared } from '../../../broker/assembly/declaration.ts'
+import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
-import type { PeerMethod } from '../../../peer/peers.ts'
 import type { GroupParts } from '../../groups/declaration.ts'
 import type { QueueParts } from '../../queues/declaration.ts'
 import type { BrokerTables } from '../../tables/declaration.ts'

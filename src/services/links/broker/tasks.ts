@@ -58,14 +58,13 @@ export class Tasks {
     handle: (request: Q) => Promise<R> | R,
     timeoutMs = CALL_MS,
   ): Task<Q, R> {
-    const { member, ports } = this.#deps
+    const { member } = this.#deps
     this.#handlers.set(name, handle)
     return async (brokerId, request) => {
       if (brokerId === member.peers.selfId) return handle(request)
       if (!member.image().isLive(brokerId)) throw later('A partition of this cluster has no leader')
       const body = encodeValues([name, member.image().version, request])
-      const deadlineMs = ports.clock.monotonicMs() + timeoutMs
-      const response = await member.peers.call(RUN_TASK, brokerId, { body }, { deadlineMs })
+      const response = await member.peers.call(RUN_TASK, brokerId, { body }, { timeoutMs })
       return decodeValues(response.body)[0] as R
     }
   }

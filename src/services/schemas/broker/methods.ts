@@ -1,6 +1,6 @@
 // The call with which a broker passes a request to the leader of the schema registry.
+import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
-import type { PeerMethod } from '../../../peer/peers.ts'
 
 interface Message {
   readonly json: Uint8Array

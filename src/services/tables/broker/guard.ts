@@ -5,7 +5,6 @@
 // A table is deleted only if no write quorum can miss that, because a quorum serves without a
 // controller. Brokers of an older release cannot be asked, and pass both checks.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { asError } from '../../../base/errors.ts'
 import type { Core } from '../../../broker/assembly/core.ts'
 import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import {
@@ -17,8 +16,8 @@ import type { TopicReference } from '../../../cluster/decide/topics.ts'
 import { errorOutcome, type Outcome } from '../../../cluster/decision.ts'
 import { holdersOf, type TopicImage } from '../../../cluster/image.ts'
 import { sleep } from '../../../flow/backoff.ts'
+import { failureOf, type PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
-import type { PeerMethod } from '../../../peer/peers.ts'
 
 /** The time limit of one probe, and of the wait for a deletion to spread. */
 const PROBE_MS = 2000
@@ -119,22 +118,16 @@ async function probe(
   topic: TopicImage,
   readsLogs: boolean,
 ): Promise<Map<number, Holding>> {
-  const { member, ports } = core
+  const { peers } = core.member
+  const holders = new Set([...topic.partitions.values()].flatMap(holdersOf))
+  const live = [...holders].filter((id) => id === peers.selfId || core.member.image().isLive(id))
   const request = { topicId: topic.id, readsLogs }
-  const deadlineMs = ports.clock.monotonicMs() + PROBE_MS
-  const answers = new Map<number, Holding>()
-  const ask = async (id: number): Promise<void> => {
-    if (id === member.peers.selfId) answers.set(id, await holdingHere(core, request))
-    else if (member.image().isLive(id)) {
-      await member.peers.call(PROBE, id, request, { deadlineMs }).then(
-        (holding) => answers.set(id, holding),
-        (error: unknown) =>
-          asError(error).message.includes('does not serve method') && answers.set(id, NOTHING),
-      )
-    }
+  const { responses, errors } = await peers.callAll(PROBE, live, request, { timeoutMs: PROBE_MS })
+  for (const [id, error] of errors) {
+    if (id === peers.selfId) throw error
+    if (failureOf(error) === 'unserved') responses.set(id, NOTHING)
   }
-  await Promise.all(Array.from(new Set([...topic.partitions.values()].flatMap(holdersOf)), ask))
-  return answers
+  return responses
 }
 
 async function conversionRefusal(

@@ -14,8 +14,8 @@ import {
 import { KiB, MiB } from '../../../base/units.ts'
 import { TARGET } from '../../../broker/cluster-log/methods.ts'
 import { hasCode, type Target } from '../../../broker/cluster-log/partition-lookup.ts'
+import { failureOf, type PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod, type MethodId } from '../../../peer/methods.ts'
-import { isUnanswered, type PeerMethod } from '../../../peer/peers.ts'
 import type { Field, Input } from '../../../wire/schema.ts'
 import type { Table } from '../core/entry.ts'
 import type { Consistency, TableCall } from '../ports/tables.ts'
@@ -222,7 +222,7 @@ export class TableRouter {
   async #serve<Q, R>(
     operation: TableOperation<Q, R>,
     items: readonly Item<Q>[],
-  ): Promise<Input<{ results: readonly Result<R>[] }>> {
+  ): Promise<{ results: readonly Result<R>[] }> {
     let bytes = 0
     const serve = async (item: Item<Q>): Promise<Partial<Result<R>>> => {
       try {
@@ -236,7 +236,8 @@ export class TableRouter {
         return { failure: 'kafka', code: error.code, message: error.message }
       }
     }
-    return { results: (await Promise.all(items.map(serve))) as Input<Result<R>>[] }
+    // Only other brokers call this, and the encoder fills in the missing fields.
+    return { results: (await Promise.all(items.map(serve))) as Result<R>[] }
   }
 
   #share<Q, R>(route: Route<Q, R>, to: number, item: Item<Q>): Promise<R> {
@@ -279,9 +280,9 @@ export class TableRouter {
     }
     this.#watchers.add(check)
     check()
-    const items = sent.map(({ item }) => item) as Input<Item<Q>>[]
+    const items = sent.map(({ item }) => item)
     void member.peers
-      .call(method, to, { items }, { deadlineMs: ports.clock.monotonicMs() + CALL_MS })
+      .call(method, to, { items }, { timeoutMs: CALL_MS })
       .then(
         ({ results }) => {
           for (const [at, one] of sent.entries()) {
@@ -293,7 +294,7 @@ export class TableRouter {
         (error: unknown) => {
           // This broker's own shutdown ends calls that it has sent.
           const isUnsent =
-            error instanceof OperatingError && !isUnanswered(error) && !isClosed(error)
+            error instanceof OperatingError && failureOf(error) !== 'unanswered' && !isClosed(error)
           for (const one of sent) one.reject(lost(!isUnsent))
         },
       )

@@ -7,7 +7,6 @@
 // never will. A deposed coordinator might not know it either, so each must prove that it leads.
 // A write during the question voids the result, because it may belong to the next transaction.
 // The producer is fenced first, because it may take the records for a part of its transaction.
-import type { Caller } from '../../../broker/cluster-log/serve-method.ts'
 import type { Cancel } from '../../../ports/clock.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import type { TransactionDeps } from './context.ts'
@@ -15,7 +14,7 @@ import type { TransactionCoordinator } from './coordinator.ts'
 import type { Grants } from './grants.ts'
 import type { Integrity } from './integrity.ts'
 import type { MarkerWriter } from './marker-writer.ts'
-import type { Branch, Census } from './methods.ts'
+import { FIND_BRANCHES, type Branch } from './methods.ts'
 
 /** Interval of the scans. */
 const SCAN_MS = 1000
@@ -28,7 +27,6 @@ export interface HangingDeps extends TransactionDeps {
   readonly grants: Grants
   readonly markers: MarkerWriter
   readonly integrity: Integrity
-  readonly census: Caller<{ branches: readonly Branch[]; confirms: boolean }, Census>
 }
 
 interface Open extends Branch {
@@ -122,11 +120,14 @@ export class HangingTransactions {
 
   /** Returns the unchanged open ones that no coordinator knows. All must respond. */
   async #unknown(branches: readonly Open[], confirms: boolean): Promise<Open[]> {
-    const { coordinator, census } = this.#deps
+    const { coordinator, member } = this.#deps
     const shards = [...(coordinator.topic?.partitions.values() ?? [])]
     const brokers = [...new Set(shards.map(({ leader }) => leader))]
     const before = branches.map(progressOf)
-    const responses = await Promise.all(brokers.map((id) => census(id, { branches, confirms })))
+    const calls = brokers.map((id) =>
+      member.peers.tryCall(FIND_BRANCHES, id, { branches, confirms }),
+    )
+    const responses = await Promise.all(calls)
     const searched = new Set(responses.flatMap((response) => response?.searched ?? []))
     if (searched.size < shards.length) return []
     const known = new Set(responses.flatMap((response) => response?.known ?? []))

@@ -7,7 +7,6 @@
 //
 // Older brokers know neither call, so both wait for the cluster's feature level.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import { serveMethod, type Caller } from '../../../broker/cluster-log/serve-method.ts'
 import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
@@ -19,7 +18,7 @@ import type { Condition } from '../core/shard.ts'
 import type { Producer, Transaction } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
 import { CHECK_BRANCHES, REVOKE_BRANCHES } from './methods.ts'
-import type { Branch, BranchCheck, Revocation, Revoked } from './methods.ts'
+import type { Branch, Revocation, Revoked } from './methods.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER, TRANSACTION_ABORTABLE } = ErrorCode
 
@@ -45,16 +44,14 @@ function isWhole(leader: Partition, producer: Producer, beganMs: number): boolea
 /** Both sides of the two calls. */
 export class Integrity {
   readonly #deps: TransactionDeps
-  readonly #check: Caller<BranchCheck, { readonly codes: readonly number[] }>
-  readonly #revoke: Caller<Revocation, Revoked>
   /** The partitions whose replication mode has been reported. */
   readonly #reported = new WeakSet<Partition>()
 
   /** `revokeHere` fences producers at this broker's coordinator. */
   constructor(deps: TransactionDeps, revokeHere: (request: Revocation) => Promise<Revoked>) {
     this.#deps = deps
-    this.#revoke = serveMethod(deps, REVOKE_BRANCHES, revokeHere)
-    this.#check = serveMethod(deps, CHECK_BRANCHES, async (request) => {
+    deps.member.peers.handle(REVOKE_BRANCHES, revokeHere)
+    deps.member.peers.handle(CHECK_BRANCHES, async (request) => {
       const beganMs = deps.ports.clock.monotonicMs() - request.ageMs
       const codes = request.branches.map((branch) => this.#checkHere(branch, request, beganMs))
       return { codes: await Promise.all(codes) }
@@ -76,7 +73,8 @@ export class Integrity {
       const calls = Array.from(Map.groupBy(left, leaderOf), async ([id, branches]) => {
         // A deleted topic has no leader, and the transaction ends without it.
         if (id === undefined || !this.#understands(id)) return []
-        const response = await this.#check(id, { producerId, producerEpoch, ageMs, branches })
+        const request = { producerId, producerEpoch, ageMs, branches }
+        const response = await this.#deps.member.peers.tryCall(CHECK_BRANCHES, id, request)
         return branches.map((branch, at) => ({ branch, code: response?.codes[at] }))
       })
       const results = (await Promise.all(calls)).flat()
@@ -100,7 +98,9 @@ export class Integrity {
     const shards = this.#deps.member.image().topicByName(TRANSACTIONS_TOPIC)?.partitions.values()
     const brokers = new Set(Array.from(shards ?? [], ({ leader }) => leader))
     const asked = [...brokers].filter((id) => this.#understands(id))
-    const responses = await Promise.all(asked.map((id) => this.#revoke(id, { branches })))
+    const { peers } = this.#deps.member
+    const calls = asked.map((id) => peers.tryCall(REVOKE_BRANCHES, id, { branches }))
+    const responses = await Promise.all(calls)
     return !responses.some((response) => response?.hasCommitted)
   }
 

@@ -2,36 +2,28 @@
 // turn share one call for each broker. A marker is retried until it is durable, its topic is
 // deleted or its coordinator is unloaded.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import type { Caller } from '../../../broker/cluster-log/serve-method.ts'
 import { backoffMs, sleep } from '../../../flow/backoff.ts'
 import type { Transaction } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
-import type { MarkerWrite } from './methods.ts'
+import { WRITE_MARKERS, type MarkerWrite } from './methods.ts'
 
 const BACKOFF = { firstMs: 5, waitMsMax: 200 }
 /** Maximum markers in one call. */
 const CALL_MARKERS_MAX = 1000
 
-type Write = Caller<
-  { readonly markers: readonly MarkerWrite[] },
-  { readonly codes: readonly number[] }
->
-
 /** A call that still takes markers. */
 interface Parcel {
   readonly markers: MarkerWrite[]
-  readonly response: ReturnType<Write>
+  readonly response: Promise<{ readonly codes: readonly number[] } | null>
 }
 
 /** The coordinator's side of the marker path. */
 export class MarkerSender {
   readonly #deps: TransactionDeps
-  readonly #write: Write
   readonly #parcels = new Map<number, Parcel>()
 
-  constructor(deps: TransactionDeps, write: Write) {
+  constructor(deps: TransactionDeps) {
     this.#deps = deps
-    this.#write = write
   }
 
   /** Implements `ShardPorts.writeMarkers`. `epoch` returns the coordinator's current epoch. */
@@ -62,7 +54,7 @@ export class MarkerSender {
       // The decisions of one batch become durable together, so a microtask collects them all.
       const response = Promise.resolve().then(() => {
         this.#parcels.delete(leader)
-        return this.#write(leader, { markers })
+        return this.#deps.member.peers.tryCall(WRITE_MARKERS, leader, { markers })
       })
       parcel = { markers, response }
       this.#parcels.set(leader, parcel)

@@ -3,7 +3,6 @@
 // transactions. transactions.ts loads this file on first use.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { serveMethod } from '../../../broker/cluster-log/serve-method.ts'
 import { TRANSACTION_FEATURE } from '../../../cluster/decide/features.ts'
 import { TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
 import { TransactionClient } from './client.ts'
@@ -35,26 +34,25 @@ export interface TransactionService {
 /** Starts the service. */
 export function startTransactions(deps: TransactionDeps): TransactionService {
   const { gates, creator, log, ports } = deps
+  const { peers } = deps.member
   const grants = new Grants()
   const integrity: Integrity = new Integrity(deps, (request) => coordinator.revoke(request))
   const markers = new MarkerWriter(deps, grants, integrity)
-  const write = serveMethod(deps, WRITE_MARKERS, async (request) => ({
+  peers.handle(WRITE_MARKERS, async (request) => ({
     codes: await Promise.all(request.markers.map((marker) => markers.write(marker))),
   }))
-  const sender = new MarkerSender(deps, write)
+  const sender = new MarkerSender(deps)
   const coordinator = new TransactionCoordinator(
     deps,
     sender,
     integrity,
     eventReporter(ports.telemetry),
   )
-  const inquire = serveMethod(deps, INQUIRE, (inquiry) => coordinator.inquire(inquiry))
-  const census = serveMethod(deps, FIND_BRANCHES, ({ branches, confirms }) =>
-    coordinator.census(branches, confirms),
-  )
+  peers.handle(INQUIRE, (inquiry) => coordinator.inquire(inquiry))
+  peers.handle(FIND_BRANCHES, ({ branches, confirms }) => coordinator.census(branches, confirms))
   const leading = { ...deps, coordinator, grants, markers }
-  const verifier = new Verifier({ ...leading, inquire })
-  const hanging = new HangingTransactions({ ...leading, census, integrity })
+  const verifier = new Verifier(leading)
+  const hanging = new HangingTransactions({ ...leading, integrity })
   const isReady = (): boolean => coordinator.topic !== undefined
   const enable = async (): Promise<void> => {
     if (isReady()) return

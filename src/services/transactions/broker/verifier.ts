@@ -6,14 +6,13 @@
 // partitions on this broker, so pipelined requests need no call of their own.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import type { TransactionCheck } from '../../../broker/append/admission.ts'
-import type { Caller } from '../../../broker/cluster-log/serve-method.ts'
 import * as header from '../../../record/header.ts'
 import type { Partition, Refusal } from '../../../replication/partition.ts'
 import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { Claim, Grants } from './grants.ts'
 import type { MarkerWriter } from './marker-writer.ts'
-import type { Inquiry, Membership } from './methods.ts'
+import { INQUIRE } from './methods.ts'
 
 const { COORDINATOR_NOT_AVAILABLE, INVALID_TXN_STATE, TRANSACTION_ABORTABLE } = ErrorCode
 
@@ -41,7 +40,6 @@ export interface VerifierDeps extends TransactionDeps {
   readonly coordinator: TransactionCoordinator
   readonly grants: Grants
   readonly markers: MarkerWriter
-  readonly inquire: Caller<Inquiry, Membership>
 }
 
 const claimOf = (batch: Uint8Array, transactionalId: string, version: number): Claim => ({
@@ -135,7 +133,7 @@ export class Verifier implements TransactionCheck {
 
   /** Leaves a grant or a denial for each of the partitions. */
   async #ask(claim: Claim, leaders: readonly Partition[]): Promise<void> {
-    const { coordinator, grants, markers, member, inquire, partitions, ports } = this.#deps
+    const { coordinator, grants, markers, member, partitions, ports } = this.#deps
     // A marker may have gone to another broker, unless this one has led since before the call.
     const image = member.image()
     const watch = grants.watch(claim)
@@ -143,7 +141,8 @@ export class Verifier implements TransactionCheck {
       Map.groupBy(leaders, ({ topic }) => topic),
       ([topic, all]) => ({ topic, partitions: all.map(({ index }) => index) }),
     )
-    const response = await inquire(coordinator.brokerOf(claim.transactionalId), {
+    const brokerId = coordinator.brokerOf(claim.transactionalId)
+    const response = await member.peers.tryCall(INQUIRE, brokerId, {
       ...claim,
       topics,
     })

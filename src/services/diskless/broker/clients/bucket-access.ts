@@ -16,7 +16,6 @@ import { mayHavePlaceholders } from '../../../../cluster/decide/storage-mode.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { serveMethod } from '../../../../broker/cluster-log/serve-method.ts'
 import { PROBE_STORE } from '../methods.ts'
 import { isWritable, type PackStores } from '../pack-stores.ts'
 import { Outage, PROBE_MS } from './outage.ts'
@@ -35,7 +34,6 @@ export class BucketAccess {
   readonly #broker: Shared
   readonly #stores: PackStores
   readonly #watches = new Map<string, Watch>()
-  readonly #ask
   #cancelRemoval: Cancel | null = null
   #isClosed = false
 
@@ -46,7 +44,7 @@ export class BucketAccess {
       const idle = { cancel: null, isPublishing: false }
       this.#watches.set(bucket.name, { bucket, outage: new Outage(), ...idle })
     }
-    this.#ask = serveMethod(broker, PROBE_STORE, async ({ store }) => {
+    broker.member.peers.handle(PROBE_STORE, async ({ store }) => {
       const watch = this.#watches.get(store)
       return { isReached: watch?.bucket.fault === null && (await this.#probe(watch)) }
     })
@@ -136,7 +134,7 @@ export class BucketAccess {
     const { member, ports } = this.#broker
     const ask = async (id: number): Promise<void> => {
       if (id === member.peers.selfId) return
-      const response = await this.#ask(id, { store: bucket.name })
+      const response = await member.peers.tryCall(PROBE_STORE, id, { store: bucket.name })
       if (response?.isReached === true) outage.witnessed(ports.clock.monotonicMs())
     }
     const brokers = member.image().liveBrokers()

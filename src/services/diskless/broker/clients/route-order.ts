@@ -24,7 +24,6 @@ import type { Partition } from '../../../../replication/partition.ts'
 import { REROUTED, needsNewEpoch } from '../../../../broker/append/diskless-port.ts'
 import type { BucketWrite, Placed, Sender } from '../../../../broker/append/diskless-port.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { serveMethod } from '../../../../broker/cluster-log/serve-method.ts'
 import { END_ROUTES, type RouteEnd, type Ticket } from '../methods.ts'
 import { storeError } from '../packer.ts'
 import { TOO_LATE, isAbandoned, type Writer } from '../writer.ts'
@@ -107,7 +106,6 @@ export class RouteOrder {
   readonly #plainUntil = new Map<string, number>()
   /** By client, the question that still takes partitions in this turn. */
   readonly #asking = new Map<number, { ends: RouteEnd[]; readonly answered: Promise<unknown> }>()
-  readonly #ask
   /** Counts the changes among the brokers, each of which may change stand-ins. */
   #brokerChanges = 0
 
@@ -115,7 +113,7 @@ export class RouteOrder {
     this.#broker = broker
     this.#zones = zones
     this.#writer = writer
-    this.#ask = serveMethod(broker, END_ROUTES, ({ client, ends }) => this.#end(client, ends))
+    broker.member.peers.handle(END_ROUTES, ({ client, ends }) => this.#end(client, ends))
     const image = broker.member.image()
     for (const topic of image.allTopics()) this.#follow(image, topic)
   }
@@ -237,8 +235,8 @@ export class RouteOrder {
       await new Promise<void>((resolve) => ports.clock.turn(resolve))
       this.#asking.delete(client)
       const brokers = member.image().liveBrokers()
-      const others = brokers.filter(({ id }) => id !== this.#selfId)
-      return Promise.all(others.map(({ id }) => this.#ask(id, { client, ends })))
+      const others = brokers.flatMap(({ id }) => (id === this.#selfId ? [] : id))
+      return member.peers.callAll(END_ROUTES, others, { client, ends })
     }
     const ends: RouteEnd[] = []
     const question = this.#asking.get(client) ?? { ends, answered: ask(ends) }

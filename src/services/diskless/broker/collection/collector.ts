@@ -19,7 +19,6 @@ import type { Cancel } from '../../../../ports/clock.ts'
 import { floorOf, oldestNeeded, type Floor } from '../../core/eras.ts'
 import type { Doubt } from '../../core/proof.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { serveMethod } from '../../../../broker/cluster-log/serve-method.ts'
 import { keyOf } from '../../../restore/broker/moments/context.ts'
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import type { Forks } from '../forks.ts'
@@ -45,7 +44,6 @@ function* partitionsIn(image: ClusterImage): Generator<Held> {
 export class Collector {
   readonly #broker: Shared
   readonly #orders: readonly OrderWriter[]
-  readonly #ask
   readonly #sweepers: readonly Sweeper[]
   readonly #failures: FailureLog
   /** The stores with a running sweep. A hung one delays no other. */
@@ -58,7 +56,7 @@ export class Collector {
     const { telemetry, clock } = broker.ports
     this.#broker = broker
     this.#orders = orders
-    this.#ask = serveMethod(broker, REPORT_NEEDS, async () => ({
+    broker.member.peers.handle(REPORT_NEEDS, async () => ({
       needs: (await forks.doubtRestart()) ? this.#needs() : [],
     }))
     const events = { failing: 'cannot collect packs', recovered: 'packs are collected again' }
@@ -177,7 +175,9 @@ export class Collector {
   }
 
   async #gather(image: ClusterImage): Promise<Round['needs']> {
-    const responses = await Promise.all(image.liveBrokers().map(({ id }) => this.#ask(id, {})))
+    const { peers } = this.#broker.member
+    const calls = image.liveBrokers().map(({ id }) => peers.tryCall(REPORT_NEEDS, id, {}))
+    const responses = await Promise.all(calls)
     const all = responses.flatMap((response) => response?.needs ?? [])
     all.sort((a, b) => a.leaderEpoch - b.leaderEpoch)
     return new Map(all.map((need) => [keyOf(need.topicId, need.index), need]))

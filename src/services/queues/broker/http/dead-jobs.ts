@@ -11,7 +11,6 @@ import { MiB } from '../../../../base/units.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
 import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
 import { hasCode, leaderOf } from '../../../../broker/cluster-log/partition-lookup.ts'
-import { atBroker } from '../../../../broker/cluster-log/serve-method.ts'
 import { ConfigOperation, ResourceType } from '../../../../cluster/decide/configs.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
 import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
@@ -188,7 +187,7 @@ export class DeadJobKeeper {
 
   /** Deletes the topic. Returns its last end, or 0 if its leader may be too old to tell. */
   async #delete(topic: TopicImage, request: DropRequest): Promise<number> {
-    const { member, ports } = this.#deps
+    const { member } = this.#deps
     const { peers, controller } = member
     const leader = topic.partitions.get(0)?.leader ?? -1
     if (leader !== peers.selfId && !hasLevel(member.image(), HISTORY_LEVEL)) {
@@ -196,7 +195,7 @@ export class DeadJobKeeper {
       check((await controller.deleteTopics([{ name: null, topicId: topic.id, expected }]))[0])
       return 0
     }
-    const dropped = await atBroker({ peers, clock: ports.clock }, leader, DROP, request, DROP_MS)
+    const dropped = await peers.tryCall(DROP, leader, request, { timeoutMs: DROP_MS })
     if (dropped !== null) return dropped.end
     throw new OperatingError(
       'fenced',

@@ -1,7 +1,7 @@
 // The calls with which a broker leases, settles and drops jobs at their leader. All use one
 // channel, so an `undo` cannot overtake the lease that it ends.
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Field } from '../../../../wire/schema.ts'
 import type { LeasedRecord, QueueOutcome, ReceiveLimits, Settlement } from '../../ports/queues.ts'
 import type { Lease } from './receipt.ts'

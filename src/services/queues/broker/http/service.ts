@@ -4,7 +4,6 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import type { Core } from '../../../../broker/assembly/core.ts'
 import { unknownTopic } from '../../../../broker/cluster-log/partition-lookup.ts'
-import { atBroker } from '../../../../broker/cluster-log/serve-method.ts'
 import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import { jobsFault } from '../../../../cluster/decide/internal-topics.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
@@ -152,14 +151,11 @@ export class HttpQueues implements Queues {
 
   /** Calls the broker that was asked, whatever it leads now. If this fails, the leases expire. */
   async #undo(leader: number, { holder, ...queue }: LeaseRequest): Promise<void> {
-    const {
-      member: { peers },
-      ports: { clock },
-    } = this.#deps
+    const { peers } = this.#deps.member
     const request = {
       ...queue,
       leases: [{ holder, partition: 0, offset: 0, action: 'undo' } as const],
     }
-    await atBroker({ peers, clock }, leader, SETTLE, request, UNDO_MS).catch(() => null)
+    await peers.tryCall(SETTLE, leader, request, { timeoutMs: UNDO_MS }).catch(() => null)
   }
 }

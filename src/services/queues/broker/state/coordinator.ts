@@ -3,7 +3,6 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { MiB } from '../../../../base/units.ts'
 import { orKafkaError } from '../../../../broker/admin/request-error.ts'
-import { serveMethod, type Caller } from '../../../../broker/cluster-log/serve-method.ts'
 import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { linksOf, rewindsOf, roleOf } from '../../../../cluster/links/state.ts'
@@ -30,8 +29,6 @@ const LOAD_WAIT_MS = 1000
 export class QueueCoordinator {
   readonly runtime: CoordinatorRuntime<StateShard>
   readonly #deps: QueueStateDeps
-  readonly #notify: Caller<{ readonly keys: readonly QueuePartitionKey[] }, object>
-  readonly #read: Caller<{ partition: number }, { readonly records: readonly KeyValue[] | null }>
   #topic: TopicImage | undefined
 
   /** `onReset` runs for the partitions that this broker leads, whichever coordinator reset them. */
@@ -42,13 +39,13 @@ export class QueueCoordinator {
       COORDINATOR_LIMITS,
       { name: 'share-state', create: (writer) => this.#createShard(writer) },
     )
-    this.#notify = serveMethod(deps, NOTIFY_RESET, ({ keys }) => {
+    deps.member.peers.handle(NOTIFY_RESET, ({ keys }) => {
       for (const key of keys) onReset(key)
-      return Promise.resolve({})
+      return {}
     })
-    this.#read = serveMethod(deps, READ_STATES, ({ partition }) => {
+    deps.member.peers.handle(READ_STATES, ({ partition }) => {
       const shard = this.runtime.at(partition)
-      return Promise.resolve({ records: typeof shard === 'number' ? null : [...shard.records()] })
+      return { records: typeof shard === 'number' ? null : [...shard.records()] }
     })
   }
 
@@ -127,7 +124,8 @@ export class QueueCoordinator {
         Map.groupBy(partitions, ({ leader }) => leader),
         async ([leader, led]) => {
           for (const { index } of led) {
-            const response = await this.#read(leader, { partition: index })
+            const request = { partition: index }
+            const response = await this.#deps.member.peers.tryCall(READ_STATES, leader, request)
             if (response === null) return
             collected[index] = response.records
           }
@@ -154,7 +152,10 @@ export class QueueCoordinator {
       ),
       ({ topicId, partition }) => image.partition(topicId, partition)?.leader ?? -1,
     )
-    await Promise.all(Array.from(leaders, ([leader, keys]) => this.#notify(leader, { keys })))
+    const { peers } = this.#deps.member
+    await Promise.all(
+      Array.from(leaders, ([id, keys]) => peers.tryCall(NOTIFY_RESET, id, { keys })),
+    )
     return results
   }
 

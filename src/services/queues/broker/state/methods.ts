@@ -1,7 +1,7 @@
 // The calls between partition leaders, queue coordinators and the coordinators of queue groups.
 import type { KeyValue } from '../../../../coordinator/batches.ts'
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Field } from '../../../../wire/schema.ts'
 import { JOB_FIELD } from '../../core/state/records.ts'
 import type { StateRequest, StateResult } from '../../core/state/shard.ts'

@@ -4,7 +4,7 @@ import type { ClusterImage } from '../../../../cluster/image.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../../cluster/topic-name.ts'
 import type { Settings } from '../../../../config/settings.ts'
 import type { FailureLog } from '../../../../flow/failure-log.ts'
-import type { Peers } from '../../../../peer/peers.ts'
+import type { Calls } from '../../../../peer/calls.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
 import type { Telemetry } from '../../../../ports/telemetry.ts'
@@ -28,7 +28,7 @@ export interface MomentDeps extends MomentSources {
   readonly ports: { readonly clock: Clock; readonly crypto: Crypto; readonly telemetry: Telemetry }
   readonly member: {
     image(): ClusterImage
-    readonly peers: Pick<Peers, 'selfId' | 'handle' | 'call' | 'callHere'>
+    readonly peers: Calls
     readonly isController: boolean
   }
   readonly settings: Settings

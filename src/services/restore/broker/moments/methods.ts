@@ -1,6 +1,6 @@
 // The calls with which the controller records a moment. participant.ts serves them.
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Position } from '../../core/cut.ts'
 import type { Field } from '../../../../wire/schema.ts'
 

@@ -3,23 +3,25 @@
 // not cancel an older one, because a restore would then lose both.
 import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../../../log/partition/partition-log.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { CommitGate } from '../../../transactions/broker/commit-gate.ts'
 import { archiveEnd } from '../../../../tier/manifest/manifest.ts'
 import type { Diskless } from '../../../../broker/append/diskless-port.ts'
-import { serveMethod, type Caller } from '../../../../broker/cluster-log/serve-method.ts'
 import { coordinatorEpochs, keyOf, recordsMoments, type MomentDeps } from './context.ts'
 import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
 
-/** The calls to the participant of any broker. */
+/** The calls to the participant of any broker. They return null if it does not respond. */
 export interface Participants {
   readonly hold: CallerOf<typeof HOLD_COMMITS>
   readonly read: CallerOf<typeof READ_POSITIONS>
   readonly release: CallerOf<typeof RELEASE_COMMITS>
 }
 
-type CallerOf<Method> = Method extends PeerMethod<infer Q, infer R> ? Caller<Q, R> : never
+type CallerOf<Method> =
+  Method extends PeerMethod<infer Q, infer R>
+    ? (brokerId: number, request: Q) => Promise<R | null>
+    : never
 
 /** Compaction stops waiting for a cut that stands still for this many times its usual age. */
 const PATIENCE = 2
@@ -57,13 +59,17 @@ export function serveMoments(deps: MomentDeps): Participants {
   let limits = new Map<string, number>()
   const limitOf = compactionLimiter(deps, (key) => limits.get(key) ?? 0)
   deps.partitions.restorableFrom = ({ log }) => limitOf(log)
+  const { peers } = deps.member
+  peers.handle(HOLD_COMMITS, own.hold)
+  peers.handle(READ_POSITIONS, own.read)
+  peers.handle(RELEASE_COMMITS, (request) => {
+    limits = new Map(request.limits.map((one) => [keyOf(one.topicId, one.index), one.stable]))
+    return own.release(request)
+  })
   return {
-    hold: serveMethod(deps, HOLD_COMMITS, own.hold),
-    read: serveMethod(deps, READ_POSITIONS, own.read),
-    release: serveMethod(deps, RELEASE_COMMITS, (request) => {
-      limits = new Map(request.limits.map((one) => [keyOf(one.topicId, one.index), one.stable]))
-      return own.release(request)
-    }),
+    hold: (id, request) => peers.tryCall(HOLD_COMMITS, id, request),
+    read: (id, request) => peers.tryCall(READ_POSITIONS, id, request),
+    release: (id, request) => peers.tryCall(RELEASE_COMMITS, id, request),
   }
 }
 

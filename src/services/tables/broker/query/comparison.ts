@@ -6,8 +6,8 @@ import { KiB } from '../../../../base/units.ts'
 import { TARGET } from '../../../../broker/cluster-log/methods.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { IndexesCompared, ScrubPlan } from '../../../../broker/scrub/scrub.ts'
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import type { Replica } from '../../../../replication/replica.ts'
 import { outvotedLeaves } from '../../core/query/inspection.ts'
@@ -112,11 +112,9 @@ export class Comparisons {
 
   /** Returns null if the member cannot take part. */
   async #call(broker: number, request: Request, signal: AbortSignal): Promise<Response | null> {
-    const { member, ports } = this.#deps
-    const options = { deadlineMs: ports.clock.monotonicMs() + CALL_MS, signal }
+    const { peers } = this.#deps.member
     try {
-      if (broker === member.peers.selfId) return await this.#serve(request)
-      return await member.peers.call(INSPECT, broker, request, options)
+      return await peers.call(INSPECT, broker, request, { timeoutMs: CALL_MS, signal })
     } catch (error) {
       if (error instanceof OperatingError || error instanceof KafkaError) return null
       throw error

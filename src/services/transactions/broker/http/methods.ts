@@ -1,6 +1,6 @@
 // The calls between brokers that run an HTTP transaction.
+import type { PeerMethod } from '../../../../peer/calls.ts'
 import { peerMethod } from '../../../../peer/methods.ts'
-import type { PeerMethod } from '../../../../peer/peers.ts'
 import type { Field } from '../../../../wire/schema.ts'
 import type { Transaction, TransactionResult } from '../../ports/transactor.ts'
 import type { Session } from '../methods.ts'
