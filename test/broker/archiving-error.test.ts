@@ -4,7 +4,8 @@ import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { runCli } from '../cli/harness.ts'
-import { batchOf, Client, keptOpen, openBroker, until } from './harness.ts'
+import { until } from '../support/wait.ts'
+import { batchOf, Client, keptOpen, openBroker } from './harness.ts'
 import { Api, createTopic, produce } from './requests.ts'
 
 const SETTINGS = new Settings(

@@ -6,8 +6,9 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import * as header from '../../src/record/header.ts'
 import { readAll } from '../record/support.ts'
+import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchOf, batchesIn, Lab, recordsIn, until } from './harness.ts'
+import { batchOf, batchesIn, Lab, recordsIn } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,

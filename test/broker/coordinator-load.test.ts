@@ -1,7 +1,8 @@
 // Tests that a coordinator is ready once FindCoordinator names it. KafkaJS does not retry
 // COORDINATOR_LOAD_IN_PROGRESS when it joins a group or fetches offsets.
 import { expect, onTestFinished, test } from 'vitest'
-import { Lab, until, type Client } from './harness.ts'
+import { until } from '../support/wait.ts'
+import { Lab, type Client } from './harness.ts'
 import { Api } from './requests.ts'
 
 const groupId = 'billing'

@@ -1,7 +1,8 @@
 // Tests duplicate entries in requests and authorized operations over the wire. The expected
 // responses are those of Apache Kafka 4.3.1.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { batchOf, Lab, until } from './harness.ts'
+import { until } from '../support/wait.ts'
+import { batchOf, Lab } from './harness.ts'
 import type { Client } from './harness.ts'
 import { Api, createTopic, produce } from './requests.ts'
 

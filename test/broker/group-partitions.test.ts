@@ -2,8 +2,9 @@
 // its initial partition count.
 import { afterEach, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { Lab, until } from './harness.ts'
+import { Lab } from './harness.ts'
 import { Api, createTopic } from './requests.ts'
 
 let lab: Lab

@@ -5,8 +5,9 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { JoinGroupResponse } from '../../src/wire/messages/11-join-group.ts'
 import { utf8 } from '../record/support.ts'
+import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { Lab, until, versionsOf } from './harness.ts'
+import { Lab, versionsOf } from './harness.ts'
 import { Api, createTopic } from './requests.ts'
 
 let lab: Lab

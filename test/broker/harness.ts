@@ -399,14 +399,3 @@ export const recordsIn = (records: Uint8Array | null): [number, string | null][]
 /** Returns the record values in fetched bytes. */
 export const valuesIn = (records: Uint8Array | null): (string | null)[] =>
   recordsIn(records).map(([, value]) => value)
-
-/** Polls until `done` returns true. Fails after five seconds. */
-export async function until<T>(ask: () => Promise<T>, done: (value: T) => boolean): Promise<T> {
-  const endMs = Date.now() + 30_000
-  for (;;) {
-    const value = await ask()
-    if (done(value)) return value
-    if (Date.now() > endMs) throw new Error(`Not reached: ${JSON.stringify(value)}`)
-    await new Promise((resolve) => setTimeout(resolve, 5))
-  }
-}

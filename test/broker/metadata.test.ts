@@ -4,8 +4,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { ZERO_UUID } from '../../src/wire/schema.ts'
+import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchOf, Lab, until, valuesIn, versionsOf } from './harness.ts'
+import { batchOf, Lab, valuesIn, versionsOf } from './harness.ts'
 import { Api, createTopic, describeTopic, fetch, produce } from './requests.ts'
 
 const NO_OPERATIONS = -2147483648

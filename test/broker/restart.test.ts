@@ -5,8 +5,9 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { utf8 } from '../record/support.ts'
+import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchesIn, batchOf, Lab, recordsIn, until, valuesIn, versionsOf } from './harness.ts'
+import { batchesIn, batchOf, Lab, recordsIn, valuesIn, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,

@@ -13,8 +13,9 @@ import { Settings } from '../../src/config/settings.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import { consumeRecords, upstreamContract } from '../contract/upstream.ts'
-import { batchOf, openBroker, recordsIn, until } from './harness.ts'
+import { batchOf, openBroker, recordsIn } from './harness.ts'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
+import { until } from '../support/wait.ts'
 
 const settingsOf = (more: Readonly<Record<string, string>> = {}): Settings =>
   new Settings(new Map(Object.entries({ listeners: 'PLAINTEXT://127.0.0.1:0', ...more })))

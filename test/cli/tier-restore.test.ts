@@ -4,8 +4,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, Lab, until } from '../broker/harness.ts'
+import { batchOf, Lab } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
+import { until } from '../support/wait.ts'
 import { runCli } from './harness.ts'
 
 const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-restore-'))

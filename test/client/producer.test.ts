@@ -1,13 +1,12 @@
 // Tests the producer's batches, partitioners and pipeline, also over a network that delays, loses
 // and reorders requests.
+import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { Producer, connect, type ProducerOptions } from '../../src/client/client.ts'
 import type { NewRecord } from '../../src/client/records.ts'
 import { numbers, openOutage } from './outage.ts'
 import { openStage, type Stage } from './stage.ts'
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 describe('Producer with a broker', () => {
   let stage: Stage

@@ -1,9 +1,8 @@
 // Tests the worker loop against a broker.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Queue, type QueueRecord } from '../../src/client/client.ts'
 import { openStage } from './stage.ts'
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 test('work() settles each record as its handler says, and keeps slow ones leased', async () => {
   await using stage = await openStage()

@@ -10,7 +10,7 @@ import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { Frost, freezing, openCold, RECORDS, type Cold } from '../broker/frozen.ts'
-import { until } from '../broker/harness.ts'
+import { until } from '../support/wait.ts'
 
 const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
 const common = { ...ports, limits: GATEWAY_LIMITS, failed: () => undefined }

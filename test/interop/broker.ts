@@ -45,7 +45,5 @@ export const formatSample = ({ key, value, headers }: Sample): string =>
 
 const checksum = (bytes: Buffer): number => bytes.reduce((all, byte) => (all * 31 + byte) >>> 0, 7)
 
-/** Waits until `done` returns true. Relies on the test's timeout. */
-export async function until(done: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await done())) await new Promise((resolve) => setImmediate(resolve))
-}
+/** A client may wait as long as its test may run. */
+export const PATIENCE = { limitMs: 120_000 }

@@ -6,7 +6,8 @@ import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import type { Codec } from '../../src/ports/compression.ts'
-import { addressOf, brokerForTests, uniqueName, samples, formatSample, until } from './broker.ts'
+import { until } from '../support/wait.ts'
+import { addressOf, brokerForTests, PATIENCE, uniqueName, samples, formatSample } from './broker.ts'
 
 const { CompressionCodecs, CompressionTypes, ConfigResourceTypes, Kafka, logLevel } = kafkajs
 const TIME_0 = 1_700_000_000_000
@@ -93,7 +94,7 @@ async function read(topic: string, { groupId, from, count }: ReadOptions): Promi
       consumer.seek({ topic, partition: 0, offset: from })
       got.length = 0
     }
-    await until(() => got.length === count)
+    await until(() => got.length === count, Boolean, PATIENCE)
   } finally {
     await consumer.disconnect()
   }
@@ -192,14 +193,14 @@ describe('kafkajs', () => {
     const first = await join()
     const second = await join()
     try {
-      await until(() => assigned.get(first) === 2 && assigned.get(second) === 2)
+      await until(() => assigned.get(first) === 2 && assigned.get(second) === 2, Boolean, PATIENCE)
       const messages = [0, 1, 2, 3].flatMap((partition) => numbers(5, partition))
       await send(topic, { messages })
-      await until(() => got.size === 20)
+      await until(() => got.size === 20, Boolean, PATIENCE)
       await second.disconnect()
-      await until(() => assigned.get(first) === 4)
+      await until(() => assigned.get(first) === 4, Boolean, PATIENCE)
       await send(topic, { messages })
-      await until(() => got.size === 40)
+      await until(() => got.size === 40, Boolean, PATIENCE)
     } finally {
       await first.disconnect()
       await second.disconnect()

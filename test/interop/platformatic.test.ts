@@ -12,8 +12,9 @@ import type { ConfigDescription, Message } from '@platformatic/kafka'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
+import { until } from '../support/wait.ts'
 import type { Sample } from './broker.ts'
-import { addressOf, brokerForTests, uniqueName, samples, formatSample, until } from './broker.ts'
+import { addressOf, brokerForTests, PATIENCE, uniqueName, samples, formatSample } from './broker.ts'
 
 const TIME_0 = 1_700_000_000_000n
 
@@ -201,12 +202,12 @@ describe('@platformatic/kafka', () => {
     const first = await member()
     const second = await member()
     try {
-      await until(() => share(first) === 2 && share(second) === 2)
+      await until(() => share(first) === 2 && share(second) === 2, Boolean, PATIENCE)
       const [described] = (await admin.describeGroups({ groups: [groupId] })).values()
       expect(described).toMatchObject({ state: 'Stable' })
       expect(described?.members.size).toBe(2)
       await second.close(true)
-      await until(() => share(first) === 4)
+      await until(() => share(first) === 4, Boolean, PATIENCE)
     } finally {
       await first.close(true)
       await second.close(true)

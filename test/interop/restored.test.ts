@@ -15,9 +15,10 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
-import { Client, batchOf, keptOpen, openBroker, until as reached } from '../broker/harness.ts'
+import { Client, batchOf, keptOpen, openBroker } from '../broker/harness.ts'
 import { createTopic, listOffset, produce, type TopicRef } from '../broker/requests.ts'
-import { uniqueName, until } from './broker.ts'
+import { until } from '../support/wait.ts'
+import { PATIENCE, uniqueName } from './broker.ts'
 
 const { Kafka, logLevel } = kafkajs
 
@@ -70,7 +71,7 @@ const put = async (to: TopicRef, value: string): Promise<number> => {
 }
 
 const archived = (count: number): Promise<unknown> =>
-  reached(
+  until(
     () => listOffset(client, topic, EARLIEST_PENDING, { version: 11 }),
     ({ offset }) => offset === count,
   )
@@ -82,7 +83,7 @@ beforeAll(async () => {
   for (let i = 0; i < 10; i++) await put(topic, `v${i}`)
   await archived(10)
   const newest = () => newestSnapshot(store, createCrypto(), () => undefined)
-  await reached(newest, (found) => {
+  await until(newest, (found) => {
     return found !== null && decodeSnapshot(found.metadata).topicByName(topic.name) !== undefined
   })
   await restore()
@@ -111,7 +112,7 @@ describe('after a restore', () => {
           return Promise.resolve()
         },
       })
-      await until(() => got.length === 10)
+      await until(() => got.length === 10, Boolean, PATIENCE)
       const before = fetches
       await new Promise((resolve) => setTimeout(resolve, 1_000))
       // The consumer must long-poll instead of spinning.
@@ -119,7 +120,7 @@ describe('after a restore', () => {
       const first = await put(topic, 'first')
       await put(topic, 'second')
       expect(first).toBe(3 * BILLION)
-      await until(() => got.length === 12)
+      await until(() => got.length === 12, Boolean, PATIENCE)
       expect(got).toEqual([...OLD, [first, 'first'], [first + 1, 'second']])
     } finally {
       await consumer.disconnect()
@@ -146,7 +147,7 @@ describe('after a restore', () => {
       })
       const old = OLD.filter(([offset]) => offset >= from)
       try {
-        await until(() => got.length >= old.length + end - 3 * BILLION)
+        await until(() => got.length >= old.length + end - 3 * BILLION, Boolean, PATIENCE)
         expect(got.map(([offset]) => offset)).toEqual([
           ...old.map(([offset]) => offset),
           ...Array.from({ length: end - 3 * BILLION }, (_, i) => 3 * BILLION + i),

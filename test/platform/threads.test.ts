@@ -1,4 +1,5 @@
 // The thread pool with real threads. A job of the test's entry reads bytes, throws or exits.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
 import { MiB } from '../../src/base/units.ts'
 import { createClock } from '../../src/platform/clock.ts'
@@ -13,7 +14,6 @@ const source = `import { threadId } from 'node:worker_threads'
     return { threadId, firsts: views.map((view) => view[0]) }
   })`
 const ENTRY = new URL(`data:text/javascript,${encodeURIComponent(source)}`)
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 let pool: ThreadPool<string, { threadId: number; firsts: number[] }>
 let errors: unknown[]

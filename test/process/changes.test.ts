@@ -7,7 +7,8 @@ import { Processor } from '../../src/process/processor.ts'
 import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
 import { successorOf, warningsAtStart } from '../../src/process/runtime/control/succession.ts'
 import { runCli } from '../cli/harness.ts'
-import { SMALL, Stage, countsUpTo, eventually, isCommit, type Options } from './stage.ts'
+import { eventually } from '../support/wait.ts'
+import { SMALL, Stage, countsUpTo, isCommit, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

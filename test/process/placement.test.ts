@@ -4,7 +4,8 @@ import { afterAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { Processor, Stream } from '../../src/process/process.ts'
 import { runCli } from '../cli/harness.ts'
-import { SMALL, Stage, eventually } from './stage.ts'
+import { eventually } from '../support/wait.ts'
+import { SMALL, Stage } from './stage.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

@@ -9,7 +9,8 @@ import type { Processor } from '../../src/process/process.ts'
 import { runCli } from '../cli/harness.ts'
 import { loadMutant } from '../mutants/load.ts'
 import { RELEASE_MUTANTS } from '../mutants/process.ts'
-import { SMALL, Stage, eventually, type Library, type Options } from './stage.ts'
+import { eventually } from '../support/wait.ts'
+import { SMALL, Stage, type Library, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

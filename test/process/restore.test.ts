@@ -11,7 +11,8 @@ import { headKey } from '../../src/tier/keys.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
 import { runCli } from '../cli/harness.ts'
 import { TOOLS } from '../simulator/records.ts'
-import { SMALL, Stage, eventually } from './stage.ts'
+import { eventually } from '../support/wait.ts'
+import { SMALL, Stage } from './stage.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const TIERED = { settings: { 'remote.storage.enable': 'true' } }

@@ -7,9 +7,10 @@ import { Prng } from '../../src/base/prng.ts'
 import { startBroker } from '../../src/main.ts'
 import type { Processor } from '../../src/process/process.ts'
 import { runCli } from '../cli/harness.ts'
+import { eventually } from '../support/wait.ts'
 import { randomCase } from './programs.ts'
 import { rowsOf } from './rows.ts'
-import { SMALL, Stage, countsUpTo, eventually, isCommit, type Options } from './stage.ts'
+import { SMALL, Stage, countsUpTo, isCommit, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

@@ -2,11 +2,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, vi } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import { connect, type Log, type LogRecord } from '../../src/client/client.ts'
 import { Processors } from '../../src/process/admin.ts'
 import * as library from '../../src/process/process.ts'
 import type { Processor, ProcessorOptions } from '../../src/process/process.ts'
+import { eventually } from '../support/wait.ts'
 
 export type Options = Partial<ProcessorOptions>
 export type Library = Pick<typeof library, 'processor'>
@@ -16,9 +17,6 @@ export const SMALL = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
 }
-
-export const eventually = <T>(check: () => T | Promise<T>): Promise<T> =>
-  vi.waitFor(check, { timeout: 90_000, interval: 30 })
 
 /** Returns `key 1` to `key N`. */
 export const countsUpTo = (key: string, length: number): string[] =>

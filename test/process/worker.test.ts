@@ -5,7 +5,8 @@ import { bundle } from '../../infra/release/bundle.ts'
 import { connect } from '../../src/client/client.ts'
 import { startBroker } from '../../src/main.ts'
 import { openMiniflare } from '../edge/worker.ts'
-import { SMALL, eventually } from './stage.ts'
+import { eventually } from '../support/wait.ts'
+import { SMALL } from './stage.ts'
 
 test('the Worker counts by cron and by alarm', { timeout: 180_000 }, async () => {
   const broker = await startBroker({ memory: true, settings: SMALL })

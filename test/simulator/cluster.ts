@@ -10,6 +10,7 @@ import { SimNetwork } from '../sim/network.ts'
 import type { SimNetworkOptions } from '../sim/network.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import type { SimBucketOptions } from '../sim/object-store.ts'
+import { until } from '../support/wait.ts'
 import { SimClient } from './client.ts'
 import { KAFKA_PORT } from './kafka-connection.ts'
 import { hostOf, Machine } from './machine.ts'
@@ -240,11 +241,8 @@ export class SimCluster implements World {
 
   /** Waits until `condition` holds. Throws with the last log lines after `limitMs`. */
   async until(condition: () => boolean | Promise<boolean>, limitMs = 60_000): Promise<void> {
-    const deadlineMs = this.nowMs + limitMs
-    while (!(await condition())) {
-      if (this.nowMs > deadlineMs) throw this.#timeout(String(condition))
-      await this.sleep(10)
-    }
+    const failure = (): Error => this.#timeout(String(condition))
+    await until(condition, Boolean, { time: this, limitMs, everyMs: 10, failure })
   }
 
   /** Returns the log lines whose message or fields contain `text`. */

@@ -13,7 +13,7 @@ import { Watchdog } from '../../src/replication/watchdog.ts'
 import { STATE_LIMITS } from '../../src/services/transactions/broker/coordinator.ts'
 import type { Operation } from '../history/history.ts'
 import { checkFinalState } from './checks/final.ts'
-import { converge, eventually } from './checks/liveness.ts'
+import { converge, withinBound } from './checks/liveness.ts'
 import { Monitor } from './checks/monitor.ts'
 import { SimCluster } from './cluster.ts'
 import type { SimClusterOptions } from './cluster.ts'
@@ -146,7 +146,7 @@ async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<vo
   run.phase = 'liveness'
   run.note('liveness')
   await converge(run, monitor)
-  await eventually(run, () => (run.tasks.has('admin') ? ['an admin request hangs'] : []))
+  await withinBound(run, () => (run.tasks.has('admin') ? ['an admin request hangs'] : []))
   await converge(run, monitor)
   for (const { topic, name } of run.partitions) {
     if (topic.plan.mode === 'available')
@@ -158,7 +158,7 @@ async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<vo
 
   run.phase = 'ending'
   await run.burst()
-  await eventually(run, () => [...run.tasks].map((name) => `${name} does not finish`))
+  await withinBound(run, () => [...run.tasks].map((name) => `${name} does not finish`))
   await transactions?.settle()
   await converge(run, monitor)
   await checkFinalState(run, transactions)
@@ -167,7 +167,7 @@ async function runPhases(run: Run, faults: Faults, monitor: Monitor): Promise<vo
 async function warmUp(run: Run): Promise<void> {
   const { plan, cluster } = run
   run.note('plan', { ...plan })
-  await eventually(run, () =>
+  await withinBound(run, () =>
     cluster.machines
       .filter(({ id }) => !run.image.isLive(id))
       .map(({ id }) => `broker ${id} is fenced`),
@@ -181,7 +181,7 @@ async function warmUp(run: Run): Promise<void> {
     trackInternalTopic(run, OFFSETS_TOPIC)
     new GroupMember(run, first).start()
   }
-  await eventually(run, () =>
+  await withinBound(run, () =>
     run.partitions
       .filter((one) => one.acknowledgedEnd === 0)
       .map(({ name }) => `${name} is not writable`),

@@ -5,7 +5,7 @@
 // exceptions are those of losses.ts. Each must happen exactly as stated, and the user must be told.
 import { isDeepStrictEqual } from 'node:util'
 import { asError } from '../../src/base/errors.ts'
-import { User, eventually, type Access } from './user.ts'
+import { User, patiently, type Access } from './user.ts'
 
 /** The observable parts of a service, by name. */
 export type View = Readonly<Record<string, unknown>>
@@ -155,7 +155,7 @@ export async function carry(
   const user = new User(access)
   const trial = new Trial(user, rows)
   try {
-    await eventually(() => user.ok('cluster status'))
+    await patiently(() => user.ok('cluster status'))
     await trial.fill()
     await run(trial)
     return await trial.judge(losses)

@@ -9,6 +9,7 @@ import type { Address } from '../../src/ports/network.ts'
 import { connect, type ConnectOptions, type Log, type LogRecord } from '../../src/client/client.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { runCli, type Outcome } from '../cli/harness.ts'
+import { eventually } from '../support/wait.ts'
 
 /** How to reach one cluster. */
 export interface Access {
@@ -40,17 +41,8 @@ export const sleep = (delayMs: number): Promise<void> =>
   new Promise((resolve) => setTimeout(resolve, delayMs))
 
 /** Repeats `attempt` until it stops throwing. */
-export async function eventually<T>(attempt: () => Promise<T>): Promise<T> {
-  const untilMs = Date.now() + PATIENCE_MS
-  for (;;) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (Date.now() > untilMs) throw error
-    }
-    await sleep(500)
-  }
-}
+export const patiently = <T>(attempt: () => Promise<T>): Promise<T> =>
+  eventually(attempt, { limitMs: PATIENCE_MS, everyMs: 500 })
 
 /** The user. */
 export class User {
@@ -104,7 +96,7 @@ export class User {
     const [method = '', path = ''] = request.split(' ')
     const { url, login, fetch: own = fetch } = this.access.gateway
     const basic = login && { authorization: `Basic ${btoa(`${login.user}:${login.password}`)}` }
-    return eventually(async () => {
+    return patiently(async () => {
       const response = await own(url + path, {
         method,
         headers: { 'content-type': 'application/json', ...basic, ...headers },

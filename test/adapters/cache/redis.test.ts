@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { openRedis, type RedisCache } from '../../../adapters/cache/redis.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
-import { until } from '../../broker/harness.ts'
+import { until } from '../../support/wait.ts'
 import { bulk, greeting, startResp, type Answer, type RespServer } from './resp-server.ts'
 
 const REST_MS = 200

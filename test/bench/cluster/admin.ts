@@ -1,11 +1,12 @@
 // Manages topics on a cluster of any Kafka-compatible brokers. The load generators talk to one
 // broker, so the benchmark assigns each topic's leader itself.
+import { ok } from 'node:assert/strict'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import * as apis from '../../../src/manage/client/apis.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { batchOf } from '../../broker/harness.ts'
-import { sleep } from '../process.ts'
+import { eventually } from '../../support/wait.ts'
 
 /** Time limit of each operation. */
 const LIMIT_MS = 120_000
@@ -21,23 +22,17 @@ export async function withClient<T>(
 }
 
 /** Repeats `attempt` until it returns true. Throws after LIMIT_MS. */
-export async function until(what: string, attempt: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + LIMIT_MS
-  let cause: unknown = 'no error'
-  while (performance.now() < deadlineMs) {
-    try {
-      if (await attempt()) return
-    } catch (error) {
-      cause = error
-    }
-    await sleep(RETRY_MS)
-  }
-  throw new Error(`Timed out waiting for ${what}: ${String(cause)}`)
-}
+export const awaitSuccess = (what: string, attempt: () => Promise<boolean>): Promise<void> =>
+  eventually(async () => ok(await attempt(), `Timed out waiting for ${what}`), {
+    limitMs: LIMIT_MS,
+    everyMs: RETRY_MS,
+  })
 
 /** Waits until the broker at `port` lists `count` brokers. */
 export const awaitBrokers = (port: number, count: number): Promise<void> =>
-  until(`${count} brokers`, () => withClient(port, async ({ brokers }) => brokers.length === count))
+  awaitSuccess(`${count} brokers`, () =>
+    withClient(port, async ({ brokers }) => brokers.length === count),
+  )
 
 /** Creates a topic and writes to each partition. `layout` lists their brokers, leader first. */
 export async function createAssigned(
@@ -79,7 +74,7 @@ export function alterCoordinatorLog(
   }))
   const { keyType, topic } = COORDINATORS[coordinator]
   const resources = [{ resourceType: 2, resourceName: topic, configs }]
-  return until(topic, async () => {
+  return awaitSuccess(topic, async () => {
     await client.callAny(apis.findCoordinator, { keyType, key: 'any', coordinatorKeys: ['any'] })
     const { responses } = await client.callAny(apis.incrementalAlterConfigs, { resources })
     const { errorCode, errorMessage } = must(responses[0], 'resource')
@@ -106,7 +101,7 @@ export function writeToAll(client: Client, name: string, partitions: number): Pr
       if (errorCode === 0) left.delete(index)
     }
   }
-  return until(`writes to ${name}`, async () => {
+  return awaitSuccess(`writes to ${name}`, async () => {
     client.invalidate(name)
     const { leaders } = await client.layout(name)
     const byLeader = Map.groupBy(left, (index) => leaders[index] ?? -1)

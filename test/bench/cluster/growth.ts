@@ -1,14 +1,15 @@
 // Measures three brokers with the usual number of partitions, groups, tables, schemas or links, and
 // with ten times as many. No cost may grow faster than that. Fixed costs would hide a quadratic
 // one, so the large cluster fills in ten steps. The last must cost about as much as the second.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import { Transport } from '../../../src/client/transport.ts'
 import { requestLink, requestLinks } from '../../../src/services/links/commands/requests.ts'
 import type { Bench, Row } from '../bench.ts'
-import { cpuSeconds, residentMib, sleep } from '../process.ts'
+import { cpuSeconds, residentMib } from '../process.ts'
 import { atMost, formatNumber } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
-import { until, withClient, writeToAll } from './admin.ts'
+import { awaitSuccess, withClient, writeToAll } from './admin.ts'
 import { removeCluster, startOurCluster } from './clusters.ts'
 
 const TIMES = 10
@@ -53,7 +54,7 @@ const writeTopic = ({ port }: Site, n: number): Promise<void> =>
 /** A link serves once it has a cut of the last seconds. */
 const awaitCut = ({ port }: Site, n: number): Promise<void> =>
   withClient(port, (client) =>
-    until('a cut', async () => {
+    awaitSuccess('a cut', async () => {
       const [link] = await requestLinks(client, { action: 'status', name: `l-${n}` })
       return (link?.cutAgeSeconds ?? Infinity) < 5 || sleep(200).then(() => false)
     }),

@@ -1,7 +1,8 @@
 // Rows that scale out: 10,000 replicated partitions, and two broker processes against one.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import { OUR_SETTINGS, measure, type Bench, type Row } from '../bench.ts'
-import { cpuSeconds, residentMib, sleep } from '../process.ts'
+import { cpuSeconds, residentMib } from '../process.ts'
 import { atLeast, atMost, median } from '../report.ts'
 import { startOurs } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'

@@ -1,9 +1,10 @@
 // Compares three Stratalog brokers with three Kafka brokers in alternating rounds. Consecutive rows
 // share both clusters, because Kafka takes long to start and to warm up.
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bench, Row } from '../bench.ts'
 import { checksOf, warmUp, type ProduceTargets } from '../measures/produce.ts'
-import { makeDirectory, removeDirectory, sleep } from '../process.ts'
+import { makeDirectory, removeDirectory } from '../process.ts'
 import { atMost, medianFigures, type Figures, type RowReport } from '../report.ts'
 import type { Target } from '../targets/target.ts'
 import { measureCluster, removeCluster, startKafkaCluster, startOurCluster } from './clusters.ts'

@@ -3,6 +3,7 @@
 //   node test/bench/diskless/diskless.ts latency|puts|throughput|move
 //
 // `latency` adds a consumer in each zone, and counts the bytes between zones and on the disks.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import * as header from '../../../src/record/header.ts'
 import { Client, batchOf } from '../../broker/harness.ts'
@@ -10,7 +11,7 @@ import { Api, fetchBody, produce } from '../../broker/requests.ts'
 import { createAssigned, deleteTopic, withClient } from '../cluster/admin.ts'
 import { IDS, spreadLayout } from '../cluster/clusters.ts'
 import { openLoadClient } from '../load/client.ts'
-import { cpuSeconds, peakResidentMib, sleep, sweep } from '../process.ts'
+import { cpuSeconds, peakResidentMib, sweep } from '../process.ts'
 import { startSite } from './site.ts'
 
 const BUCKET = { 'storage.mode': 'bucket' }

@@ -7,6 +7,7 @@
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import { listOffsets, operation } from '../../../src/manage/client/apis.ts'
 import type { Client } from '../../../src/manage/client/client.ts'
@@ -18,15 +19,7 @@ import { startOurCluster } from '../cluster/clusters.ts'
 import { KafkaHome } from '../kafka/kafka.ts'
 import { openLoadClient } from '../load/client.ts'
 import { freePorts } from '../../interop/ports.ts'
-import {
-  cpuSeconds,
-  peakResidentMib,
-  run,
-  sleep,
-  start,
-  startListening,
-  sweep,
-} from '../process.ts'
+import { cpuSeconds, peakResidentMib, run, start, startListening, sweep } from '../process.ts'
 import { startOurs } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'
 

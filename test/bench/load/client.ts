@@ -1,8 +1,9 @@
 // Runs the native load generator, compiled on first use. Falls back to the TypeScript generator if
 // there is no C compiler.
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { exists, makeProgramDirectory, run, sleep } from '../process.ts'
+import { exists, makeProgramDirectory, run } from '../process.ts'
 import { loadArgs } from './options.ts'
 import type { LoadMode, LoadOptions, LoadResult } from './options.ts'
 

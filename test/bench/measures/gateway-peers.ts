@@ -1,15 +1,9 @@
 // Compares the gateway's archive reads with the plain AWS SDK, and its Durable Streams API with the
 // file-backed reference server.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bench, Row } from '../bench.ts'
 import { bodyFile, loadHttp } from '../load/http-client.ts'
-import {
-  makeDirectory,
-  makeProgramDirectory,
-  removeDirectory,
-  run,
-  sleep,
-  start,
-} from '../process.ts'
+import { makeDirectory, makeProgramDirectory, removeDirectory, run, start } from '../process.ts'
 import { medianFigures } from '../report.ts'
 import type { Figures } from '../report.ts'
 import { startBroker } from '../targets/gateway.ts'

@@ -1,7 +1,8 @@
 // Reports resident memory when idle and at the peak of all earlier rows, with a 128 MiB cache.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startSystem } from '../bench.ts'
 import type { Row } from '../bench.ts'
-import { residentMib, sleep } from '../process.ts'
+import { residentMib } from '../process.ts'
 
 /** Time for the broker to release its startup memory. */
 const IDLE_MS = 3000

@@ -1,9 +1,10 @@
 // Runs the same produce load on the bare server, Stratalog and Kafka in alternating rounds. Reports
 // the medians and their ratios.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { measure, startSystem, withTopic } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
 import type { LoadOptions } from '../load/options.ts'
-import { residentMib, sleep } from '../process.ts'
+import { residentMib } from '../process.ts'
 import { medianFigures } from '../report.ts'
 import type { Check, Figures, RowReport } from '../report.ts'
 import { SYSTEMS } from '../targets/target.ts'

@@ -1,7 +1,7 @@
 // Measures startup time with no data, with 10,000 segments, and after SIGKILL during writes.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OUR_SETTINGS, measure, startSystem } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
-import { sleep } from '../process.ts'
 import { median } from '../report.ts'
 import { startOurs } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'

@@ -1,9 +1,11 @@
 // Benchmarks tiered storage: throughput against the plain AWS SDK, reads from a store with 60 ms
 // latency, and the effect of uploads and cold reads on producers.
 import { readdirSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '../../support/wait.ts'
 import { measure } from '../bench.ts'
 import type { Bench, Row } from '../bench.ts'
-import { cpuSeconds, residentMib, run, sleep } from '../process.ts'
+import { cpuSeconds, residentMib, run } from '../process.ts'
 import { atLeast, atMost, medianFigures } from '../report.ts'
 import type { Figures } from '../report.ts'
 import { startOurs } from '../targets/ours.ts'
@@ -79,10 +81,7 @@ export async function archive(
   const cpu = cpuSeconds(target.pid) ?? 0
   const began = performance.now()
   await setCopying(target, topic, true)
-  while (segmentsHere(target) > 2) {
-    if (performance.now() - began > DEADLINE_MS) throw new Error('Archiving timed out')
-    await sleep(50)
-  }
+  await until(() => segmentsHere(target) <= 2, Boolean, { limitMs: DEADLINE_MS, everyMs: 50 })
   const seconds = (performance.now() - began) / 1000
   const mb = (segments * SEGMENT_MIB * 1024 * 1024) / 1e6
   const cpuPer100Mb = ((cpuSeconds(target.pid) ?? 0) - cpu) / (mb / 100)

@@ -1,10 +1,10 @@
 // Measures the cost of TLS. Stratalog and Kafka each serve a plaintext and a TLS listener, and the
 // same produce load alternates between the two.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Folder, HOST, issue } from '../../security/tls/support.ts'
 import type { Bench, Row } from '../bench.ts'
 import { startSystem } from '../bench.ts'
 import { freePorts } from '../../interop/ports.ts'
-import { sleep } from '../process.ts'
 import type { Check, Figures } from '../report.ts'
 import { medianFigures } from '../report.ts'
 import type { Target } from '../targets/target.ts'

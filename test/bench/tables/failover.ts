@@ -1,12 +1,12 @@
 // Measures how long a table is unavailable after the SIGKILL of its leader. A writer and a reader
 // use the other two brokers. Each round has a new cluster, and kills the controller or another one.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api } from '../../broker/requests.ts'
 import type { Bench, Row } from '../bench.ts'
 import { createAssigned, withClient } from '../cluster/admin.ts'
 import { IDS, removeCluster, startOurCluster, topicSettings } from '../cluster/clusters.ts'
-import { sleep } from '../process.ts'
 import { atMost, formatNumber } from '../report.ts'
 import type { OurTarget } from '../targets/ours.ts'
 import { TABLE, TABLE_SETTINGS } from './stores.ts'

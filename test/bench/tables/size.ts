@@ -1,6 +1,7 @@
 // Measures a large table on one broker: an indexed query, memory, and the time of a restart.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OUR_SETTINGS, type Bench, type Row } from '../bench.ts'
-import { peakResidentMib, sleep } from '../process.ts'
+import { peakResidentMib } from '../process.ts'
 import { atMost, formatNumber, median, type Check } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 import { loadStore, makeTable, programOf, TABLE } from './stores.ts'

@@ -13,8 +13,9 @@ import { headKey, pageKey } from '../../../src/tier/keys.ts'
 import { withSpilled } from '../../../src/tier/manifest/change.ts'
 import { decodeHead, encodeHead } from '../../../src/tier/manifest/head.ts'
 import { encodePage } from '../../../src/tier/manifest/page.ts'
-import { batchOf, Client, openBroker, until } from '../../broker/harness.ts'
+import { batchOf, Client, openBroker } from '../../broker/harness.ts'
 import { createTopic, fetch, listOffset, produce } from '../../broker/requests.ts'
+import { until } from '../../support/wait.ts'
 import { watched } from './watched.ts'
 
 const SETTINGS = new Map([

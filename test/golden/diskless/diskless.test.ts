@@ -12,8 +12,9 @@ import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
 import { createTelemetry } from '../../../src/platform/telemetry.ts'
 import { firstObjects } from '../../../src/tier/bucket/bulk-operations.ts'
-import { Client, batchOf, openBroker, recordsIn, until } from '../../broker/harness.ts'
+import { Client, batchOf, openBroker, recordsIn } from '../../broker/harness.ts'
 import { fetch, listOffset, produce } from '../../broker/requests.ts'
+import { until } from '../../support/wait.ts'
 import { SETTINGS, unpack } from '../release/golden.ts'
 
 const closers: (() => Promise<void> | void)[] = []

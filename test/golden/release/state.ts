@@ -4,8 +4,9 @@ import { createHash } from 'node:crypto'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { Caller } from '../../broker/harness.ts'
-import { batchesIn, until } from '../../broker/harness.ts'
+import { batchesIn } from '../../broker/harness.ts'
 import { Api, fetch, type TopicRef } from '../../broker/requests.ts'
+import { until } from '../../support/wait.ts'
 
 /** One partition: its bounds and its batches as `first-last@epoch hash`. */
 export interface PartitionState {

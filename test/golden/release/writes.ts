@@ -4,9 +4,10 @@ import * as fs from 'node:fs'
 import * as path from 'node:path'
 import { CODECS } from '../../../src/ports/compression.ts'
 import { type BatchOptions, buildBatch } from '../../../src/record/builder.ts'
-import { type Caller, until } from '../../broker/harness.ts'
+import { type Caller } from '../../broker/harness.ts'
 import { Api, createTopic, deleteRecords, produce, type TopicRef } from '../../broker/requests.ts'
 import { tools, utf8 } from '../../record/support.ts'
+import { until } from '../../support/wait.ts'
 import { BROKER, type GoldenState } from './state.ts'
 
 /** Small files and short tiering intervals. */

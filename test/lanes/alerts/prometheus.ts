@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ALERT_QUERIES, captures, type Query } from '../../monitoring/files.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 
 /** The interval and the timeout of a scrape. */
 export const SCRAPE_SECONDS: number = Number(process.env['SCRAPE_SECONDS'] ?? 1)
@@ -50,7 +50,7 @@ export class Prometheus {
   }
 
   async ready(): Promise<void> {
-    await until('Prometheus', () =>
+    await untilNone('Prometheus', () =>
       this.query('1').then(
         () => [],
         (error: unknown) => [error],
@@ -68,7 +68,7 @@ export class Prometheus {
   /** Waits until it has scraped this many targets. A timeout shows their errors. */
   async awaitTargets(count: number): Promise<void> {
     await this.awaitData(`count(up) == ${count}`)
-    await until('the targets', async () => {
+    await untilNone('the targets', async () => {
       const response = await fetch(`http://${this.#address}/api/v1/targets`)
       return pause(300, captures(await response.text(), /"lastError":"([^"].*?)",/g))
     })
@@ -77,7 +77,7 @@ export class Prometheus {
   /** Waits until a query returns a number, and returns that series. */
   async awaitData(query: string): Promise<Series | undefined> {
     let found: Series | undefined
-    await until('data', async () => {
+    await untilNone('data', async () => {
       found = (await this.query(query)).find(({ value }) => value[1] !== 'NaN')
       return found === undefined ? pause(300, [query]) : []
     })

@@ -5,7 +5,7 @@ import { closeSync, globSync, mkdirSync, openSync, writeSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { must } from '../../../src/base/assert.ts'
 import { cli } from '../../monitoring/cluster.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 
 /** A `stratalog` command that runs until it is stopped. */
 export class Server {
@@ -34,7 +34,7 @@ export class Server {
 
   async start(flags = ''): Promise<void> {
     this.launch(flags)
-    await until('the ready line', () => {
+    await untilNone('the ready line', () => {
       if (this.child.exitCode !== null) throw new Error(this.output)
       return /^ready /m.test(this.output) ? [] : [this.output]
     })

@@ -11,7 +11,8 @@ import {
   type Snapshot,
 } from '../../simulator/faults/corruption.ts'
 import { pick, sample } from '../../simulator/plan.ts'
-import { type Brokers, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { type Brokers } from '../cluster/brokers.ts'
 import type { Load } from '../cluster/load.ts'
 import { separate } from '../cluster/network.ts'
 
@@ -99,7 +100,7 @@ export class FileDamage {
     const startMs = performance.now()
     let exits = 0
     let healMs = 0
-    await until(
+    await untilNone(
       'the cluster to heal',
       async () => {
         if (brokers.isRunning(victim)) {
@@ -113,7 +114,7 @@ export class FileDamage {
         brokers.start([victim])
         return [`broker ${victim} has exited`]
       },
-      healLimitMs,
+      { limitMs: healLimitMs },
     )
     brokers.tolerateExits(null)
     if (healMs > healLimitMs) throw new Error(`The cluster took ${healMs} ms to heal`)

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
-import { Brokers, internalOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, internalOf } from '../cluster/brokers.ts'
 import { Load, now } from '../cluster/load.ts'
 
 const { values } = parseArgs({ options: { mebibytes: { type: 'string', default: '256' } } })
@@ -57,7 +58,7 @@ async function fill(): Promise<number> {
     ])
     rmSync(file)
   }
-  await until('the uploads', () => {
+  await untilNone('the uploads', () => {
     const missing = totalBytes - segmentBytesIn(bucket)
     return missing > PARTITIONS * SEGMENT_BYTES ? [`${missing} bytes`] : []
   })
@@ -79,7 +80,7 @@ await brokers.run(async () => {
   const load = new Load(brokers, { partitions, rate: 200, settings: {} })
   await load.start()
   // The stop may have left uploaded objects that no manifest lists. They are uploaded again.
-  await until('the manifests', async () => {
+  await untilNone('the manifests', async () => {
     const health = partitionHealth(await brokers.survey())
     return health
       .map(({ report }) => report?.unarchivedBytes ?? 0)
@@ -96,7 +97,7 @@ await brokers.run(async () => {
   await brokers.ready()
   for (const topic of ['tiered', 'local'])
     await brokers.cli(['topic', 'alter', topic, '--replicas', '3'])
-  await until('three replicas of every partition', async () => {
+  await untilNone('three replicas of every partition', async () => {
     const small: string[] = []
     const { image } = await brokers.healthy()
     image.forEachPartition(({ copyset }, { name }) => copyset.length < 3 && small.push(name))

@@ -9,7 +9,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 
 const HEAL_MS_MAX = 30_000
@@ -79,7 +80,9 @@ await brokers.run(async () => {
     if (prng.chance(0.2)) await pause(prng.below(1500))
     else {
       await brokers.ready()
-      await until('whole replicas without an operator', () => brokers.problems(), HEAL_MS_MAX)
+      await untilNone('whole replicas without an operator', () => brokers.problems(), {
+        limitMs: HEAL_MS_MAX,
+      })
       await load.progress()
     }
   }

@@ -6,7 +6,8 @@ import { must } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import { partitionOf } from '../../../src/services/tables/core/record.ts'
 import { pick, sample } from '../../simulator/plan.ts'
-import { type Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { type Brokers, kafkaOf } from '../cluster/brokers.ts'
 import { now } from '../cluster/load.ts'
 import { type History, NONE, type Values, withStaleRead } from './history.ts'
 import { type Answer, type Request, send, TABLE } from './requests.ts'
@@ -99,7 +100,9 @@ export class Clients {
   /** Waits until every partition has acknowledged a write that was sent after this call. */
   async progress(): Promise<void> {
     const sinceMs = now()
-    await until('a write', () => this.#sentAt.flatMap((at, index) => (at < sinceMs ? [index] : [])))
+    await untilNone('a write', () =>
+      this.#sentAt.flatMap((at, index) => (at < sinceMs ? [index] : [])),
+    )
   }
 
   /** Returns the time from `fault` until a later read and write of the partition have succeeded. */
@@ -127,7 +130,9 @@ export class Clients {
 
   /** Stops the clients, and reads every key through every broker. */
   async finish(): Promise<readonly History[]> {
-    await until('a history for a stale read', () => (this.#groups.some(withStaleRead) ? [] : [0]))
+    await untilNone('a history for a stale read', () =>
+      this.#groups.some(withStaleRead) ? [] : [0],
+    )
     this.#isStopping = true
     await Promise.all(this.#loops)
     for (const group of this.#groups) {
@@ -135,7 +140,7 @@ export class Clients {
         for (const broker of this.#brokers.ids) {
           const isRead = async (): Promise<boolean> =>
             (await this.#request(0, broker, group, { kind: 'get', key })) === 'ok'
-          await until('the final read', async () => ((await isRead()) ? [] : [key]))
+          await untilNone('the final read', async () => ((await isRead()) ? [] : [key]))
         }
       }
     }

@@ -13,8 +13,9 @@ import { pick, sample } from '../../simulator/plan.ts'
 import { unpadded } from '../../simulator/workload/consumer.ts'
 import type { Stage, Target } from '../../simulator/workload/transactions/stage.ts'
 import { TransactionWorkload } from '../../simulator/workload/transactions/workload.ts'
+import { untilNone } from '../../support/wait.ts'
 import { FileDamage } from '../cluster-damage/file-damage.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { Brokers } from '../cluster/brokers.ts'
 import { Load, QUICK_TIMEOUTS, now } from '../cluster/load.ts'
 import { addressOf } from '../cluster/network.ts'
 import { outagesOf } from '../cluster/outages.ts'
@@ -140,7 +141,7 @@ async function commits(): Promise<void> {
     (counts['commit in version 1'] ?? 0) + (counts['commit in version 2'] ?? 0)
   const [before, lateMs] = [committed(), now() + ROUND_MS]
   const wanted = (): number => COMMITS_PER_ROUND / (now() > lateMs ? 10 : 1)
-  await until('commits', () => (committed() - before < wanted() ? [...tasks] : []))
+  await untilNone('commits', () => (committed() - before < wanted() ? [...tasks] : []))
 }
 
 /** Alternates kills and pauses until the real clients have ended `wanted` transactions. */
@@ -151,7 +152,7 @@ async function realRounds({ operations }: Load, wanted: number): Promise<void> {
   for (let round = 0; ended() < wanted && process.uptime() < Number(values.seconds); round++) {
     const [before, lateMs] = [ended(), now() + 3 * ROUND_MS]
     const isDue = (): boolean => ended() - before >= (now() > lateMs ? 1 : REAL_PER_ROUND)
-    await until('transactions', () => (isDue() ? [] : ['librdkafka and Java']))
+    await untilNone('transactions', () => (isDue() ? [] : ['librdkafka and Java']))
     await outage(must(faults[round % faults.length], 'A fault exists'))
   }
 }
@@ -212,7 +213,7 @@ await brokers.run(async () => {
   }
   workload.declareCalm()
   isEnding = true
-  await Promise.all([load.stop(), until('the clients to stop', () => [...tasks])])
+  await Promise.all([load.stop(), untilNone('the clients to stop', () => [...tasks])])
   await workload.settle()
   for (const target of stage.targets) {
     const read = stage.history.invoke('checker', target.name, { kind: 'final-read' })

@@ -8,7 +8,8 @@ import { must } from '../../../src/base/assert.ts'
 import { SUPPORTED_FEATURES } from '../../../src/cluster/decide/features.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api } from '../../broker/requests.ts'
-import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, kafkaOf } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 import { addressOf } from '../cluster/network.ts'
 
@@ -29,7 +30,7 @@ async function finalizedLevel(): Promise<number | undefined> {
 }
 
 const levelIs = (level: number): Promise<void> =>
-  until('the feature level', async () => ((await finalizedLevel()) === level ? [] : [level]))
+  untilNone('the feature level', async () => ((await finalizedLevel()) === level ? [] : [level]))
 
 await brokers.run(async () => {
   const oldLauncher = brokers.unpackRelease()

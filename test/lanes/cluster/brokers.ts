@@ -23,10 +23,10 @@ import { Client } from '../../../src/manage/client/client.ts'
 import { surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
 import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import type { Survey } from '../../../src/cluster/health/survey.ts'
+import { untilNone } from '../../support/wait.ts'
 import { addressOf, createNetwork, onHost } from './network.ts'
 
 const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
-const WAIT_MS_MAX = 90_000
 const KAFKA_PORT = 9092
 
 /** A broker's address for clients. */
@@ -159,18 +159,20 @@ export class Brokers {
 
   async stop(ids: readonly number[], signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     this.signal(ids, signal)
-    await until(`an exit after ${signal}`, () => ids.filter((id) => this.#running.has(id)))
+    await untilNone(`an exit after ${signal}`, () => ids.filter((id) => this.#running.has(id)))
   }
 
   async ready(ids: readonly number[] = this.ids): Promise<void> {
-    await until('the ready line', () => ids.filter((id) => this.#running.get(id)?.isReady !== true))
+    await untilNone('the ready line', () =>
+      ids.filter((id) => this.#running.get(id)?.isReady !== true),
+    )
   }
 
   /** Waits until all brokers are up and all replicas are whole and caught up. */
   async healthy(): Promise<Survey> {
     await this.ready()
     let survey = await this.survey()
-    await until('a healthy cluster', async () => {
+    await untilNone('a healthy cluster', async () => {
       const problems = this.#problemsOf(survey)
       if (problems.length > 0) survey = await this.survey()
       return problems
@@ -250,24 +252,5 @@ export class Brokers {
   #fail(error: unknown): never {
     console.error('FAIL ', error, `\nThe logs and data are kept in ${this.directory}`)
     process.exit(1)
-  }
-}
-
-/** Polls until `pending` returns an empty list. A timeout names the first items of the list. */
-export async function until(
-  what: string,
-  pending: () => unknown[] | Promise<unknown[]>,
-  limitMs: number = WAIT_MS_MAX,
-): Promise<void> {
-  const deadlineMs = performance.now() + limitMs
-  for (;;) {
-    const askedMs = performance.now()
-    const items = await pending()
-    if (items.length === 0) return
-    if (askedMs > deadlineMs) {
-      throw new Error(`Timed out waiting for ${what}: ${items.slice(0, 6).join(', ')}`)
-    }
-    // A costly poll must not take the CPU from the brokers that it waits for.
-    await pause(20 + Math.min(3 * (performance.now() - askedMs), 300))
   }
 }

@@ -9,7 +9,8 @@ import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { must } from '../../../src/base/assert.ts'
 import { checkHistory, describeAnomaly } from '../../history/check.ts'
 import type { Operation } from '../../history/history.ts'
-import { type Brokers, kafkaOf, until } from './brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { type Brokers, kafkaOf } from './brokers.ts'
 
 /** librdkafka settings. */
 export type Settings = Readonly<Record<string, number | string>>
@@ -145,7 +146,7 @@ export class Load {
     const { partitions, lossy = [] } = this.#options
     const sinceMs = now()
     const isStuck = (name: string): boolean => (this.#sentAt.get(name) ?? 0) < sinceMs
-    await until('an acknowledgement', () => [...partitions, ...lossy].filter(isStuck))
+    await untilNone('an acknowledgement', () => [...partitions, ...lossy].filter(isStuck))
   }
 
   /** Waits until the consumer has received every record that was acknowledged before this call. */
@@ -153,7 +154,7 @@ export class Load {
     const targets = new Map(this.#acknowledged)
     const isBehind = (name: string): boolean =>
       (this.#consumed.get(name) ?? -1) < (targets.get(name) ?? -1)
-    await until('the consumer', () => this.#options.partitions.filter(isBehind))
+    await untilNone('the consumer', () => this.#options.partitions.filter(isBehind))
   }
 
   /** Excuses the loss of the records that were sent to lossy partitions so far. */
@@ -169,14 +170,14 @@ export class Load {
     this.#isStopping = true
     this.#python?.stdin?.write('\n')
     this.#java?.stdin?.end()
-    await until('the clients to stop', () => [...this.#active])
+    await untilNone('the clients to stop', () => [...this.#active])
   }
 
   /** Checks and counts the operations, with those of `others`. Throws on anomalies and errors. */
   async finish(others: readonly Operation[] = []): Promise<Record<string, number>> {
     await this.stop()
     this.#python?.stdin?.end()
-    await until('the final read', () => (this.#python === null ? [] : ['librdkafka']))
+    await untilNone('the final read', () => (this.#python === null ? [] : ['librdkafka']))
     const all = [...this.operations, ...others]
     const problems = [...checkHistory(all).map(describeAnomaly), ...this.#errors]
     if (problems.length > 0) {

@@ -2,7 +2,8 @@
 import { exec, execSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, kafkaOf } from '../cluster/brokers.ts'
 
 export const brokers = new Brokers(3)
 export const DOCTOR = `stratalog doctor cluster --bootstrap ${kafkaOf(1)}`
@@ -21,7 +22,7 @@ export function script(name: string, text: string): string {
 
 /** Repeats a command until its output matches. The output ends with a line such as `exit 3`. */
 export async function finds(name: string, command: string, ...wanted: RegExp[]): Promise<void> {
-  await until(name, async () => {
+  await untilNone(name, async () => {
     const output = await new Promise<string>((done) => {
       exec(`${command} 2>&1; echo exit $?`, options, (_, stdout) => done(stdout))
     })

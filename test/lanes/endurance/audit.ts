@@ -4,7 +4,7 @@ import { deepStrictEqual, ok } from 'node:assert'
 import { hash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { Queue, connect, type Log, type LogRecord } from '../../../src/client/client.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import type { Load } from './load/load.ts'
 import { QUEUE, isBad } from './load/records.ts'
 import { OWNERS, accountsAfter, keysOf, type Account } from './load/tables.ts'
@@ -73,7 +73,7 @@ export async function awaitTotals(log: Log, orders: ReadonlyMap<string, number>)
       total: Math.ceil(((orders.get(stream) ?? 0) - n) / CUSTOMERS),
     })),
   )
-  await until('the totals', async () => {
+  await untilNone('the totals', async () => {
     const entries = await log.table<number>('totals').getMany(expected.map(({ key }) => key))
     return expected.flatMap(({ key, total }, at) =>
       entries[at]?.value === total ? [] : [`${key} is ${entries[at]?.value} of ${total}`],
@@ -111,7 +111,7 @@ export async function checkDeadJobs(
   counts: ReadonlyMap<string, number>,
 ): Promise<void> {
   const jobs = Array.from({ length: counts.get('jobs') ?? 0 }, (_, n) => n)
-  await until('the dead jobs', async () => {
+  await untilNone('the dead jobs', async () => {
     const dead = await deadJobsOf(queue)
     return jobs.filter((n) => dead.has(n) !== isBad(n))
   })
@@ -153,7 +153,7 @@ export class Audit {
       await this.#readRows()
       return [...this.#rows.next].filter(([one, n]) => n !== acknowledged.get(one)).map(String)
     }
-    await until('the rows', lacking, ROWS_MS)
+    await untilNone('the rows', lacking, { limitMs: ROWS_MS })
     await checkDeadJobs(new Queue({ ...site.access(GATEWAYS), ...QUEUE }), acknowledged)
   }
 

@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Queue, connect, type Log } from '../../../src/client/client.ts'
 import { GAP_OFFSETS_MIN } from '../../../src/tier/bucket/offset-gap.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import { awaitTotals, checkAccounts, checkDeadJobs } from './audit.ts'
 import { checkProfiles, checkReached, deadJobsOf, recordsOf } from './audit.ts'
 import type { Load } from './load/load.ts'
@@ -123,7 +123,7 @@ async function drainJobs(queue: Queue, log: Log, jobs: Jobs): Promise<void> {
       if (n < 0 || jobs.isNeglected(n)) owed.add(n)
     }
   }
-  await until('the last jobs', async () => {
+  await untilNone('the last jobs', async () => {
     const leased = await queue.receive({ limit: 1000, waitMs: 1000 })
     for (const job of leased) {
       const { n } = job.json<Item>()

@@ -16,7 +16,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { connect } from '../../../src/client/client.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import { createNetwork } from '../cluster/network.ts'
 import { Audit } from './audit.ts'
 import { lastMinute, loseTheEast } from './disaster.ts'
@@ -68,7 +68,7 @@ function fail(error: unknown): never {
 
 /** The west keeps the Iceberg table of the orders, once it has their schema. */
 async function startWest(): Promise<void> {
-  await until('the mirrors', async () => {
+  await untilNone('the mirrors', async () => {
     const subjects = await site.text(WEST, '/subjects')
     const topics = await connect(site.access([WEST], 'west')).topics()
     const hasMirrors = topics.some(({ name }) => name === 'totals')

@@ -5,8 +5,8 @@ import { must } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import { drawCorruption } from '../../simulator/faults/corruption.ts'
 import { pick, sample } from '../../simulator/plan.ts'
+import { untilNone } from '../../support/wait.ts'
 import { applyDamage, snapshotOf } from '../cluster-damage/file-damage.ts'
-import { until } from '../cluster/brokers.ts'
 import { EAST, GATEWAYS, WEST, WORKER, type Site } from './site.ts'
 
 /** The processes whose memory and descriptors must level off. */
@@ -152,7 +152,7 @@ export class Faults {
       applyDamage(data, damage)
     })
     let starts = 0
-    await until('a clean scrub', async () => {
+    await untilNone('a clean scrub', async () => {
       if (site.pidOf(name) === undefined && starts++ < 2) site.start(name)
       const unhealthy = await site.unhealthy(EAST)
       if (unhealthy.length > 0) return unhealthy

@@ -12,7 +12,7 @@ import { must } from '../../../src/base/assert.ts'
 import { MiB } from '../../../src/base/units.ts'
 import type { ConnectOptions } from '../../../src/client/client.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import { Middlebox } from '../tier-clouds/middlebox.ts'
 
 const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
@@ -233,7 +233,7 @@ export class Site {
 
   /** Waits until these servers are ready, and the brokers among them are in sync. */
   healthy(servers: readonly string[]): Promise<void> {
-    return until('healthy servers', () => this.unhealthy(servers))
+    return untilNone('healthy servers', () => this.unhealthy(servers))
   }
 
   async unhealthy(servers: readonly string[]): Promise<string[]> {

@@ -6,8 +6,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { until } from '../cluster/brokers.ts'
 import { freePort } from '../../interop/ports.ts'
+import { untilNone } from '../../support/wait.ts'
 import { BrokerProcess, Load, cli } from '../support/durability.ts'
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } })
@@ -35,7 +35,7 @@ for (let round = 0; round < rounds && broken === 0; round++) {
     await healthy.stop('SIGTERM')
     await failing.start()
     await load.start(failing.bootstrap, 2)
-    await until('the failed sync', () =>
+    await untilNone('the failed sync', () =>
       readFileSync(trace, 'utf8').includes('(INJECTED)') ? [] : [inject],
     )
     const code = await failing.ended(STOP_WITHIN_MS)

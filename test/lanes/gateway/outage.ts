@@ -1,6 +1,7 @@
 // Kills and restarts the only broker while clients use a gateway. Every accepted record must be
 // stored once, in producer order, at the position in its receipt. Archived records must stay
 // readable throughout. Arguments: `STORE ROUNDS`.
+import { ok } from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -11,6 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { forEachConcurrent } from '../../../src/flow/for-each.ts'
 import { startStoreServer, type StoreServerName } from '../../stores/server.ts'
 import { freePort } from '../../interop/ports.ts'
+import { eventually } from '../../support/wait.ts'
 import { BrokerProcess } from '../support/durability.ts'
 
 const [store = 'fake-s3', roundsText = '3'] = process.argv.slice(2)
@@ -53,13 +55,11 @@ function report(what: string, passed: boolean, detail: string): void {
   console.log(`${passed ? 'ok  ' : 'FAIL'} ${what} on ${store}: ${detail}`)
 }
 
-async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!(await condition().catch(() => false))) {
-    if (performance.now() > deadline) throw new Error(`${what} has not happened in time`)
-    await pause(50)
-  }
-}
+const waitFor = (what: string, condition: () => Promise<boolean>): Promise<void> =>
+  eventually(async () => ok(await condition(), `${what} has not happened in time`), {
+    limitMs: WAIT_MS,
+    everyMs: 50,
+  })
 
 let isOver = false
 const receipts: string[] = []
@@ -136,7 +136,7 @@ try {
   })
   const [alone] = (await once(archive.stdout, 'data')) as [Uint8Array]
   const cold = `http://${/http=(\S+)/.exec(String(alone))?.[1] ?? ''}/v1/topics`
-  await until('archiving', async () => {
+  await waitFor('archiving', async () => {
     const { end } = (await (await fetch(`${cold}/old/partitions/0`)).json()) as { end?: number }
     return end === ARCHIVED && (await fetch(`${cold}/live`)).ok
   })
@@ -144,7 +144,7 @@ try {
 
   const names = Array.from({ length: PRODUCERS }, (_, i) => `p${String(i)}`)
   const working = [...names.map(produce), readArchive(), readArchive()]
-  await until('an append', () => Promise.resolve(responses.appended > 0))
+  await waitFor('an append', () => Promise.resolve(responses.appended > 0))
   for (let round = 0; round < ROUNDS; round++) {
     await pause(1_500 + Math.random() * 1_500)
     await broker.stop('SIGKILL')
@@ -158,7 +158,7 @@ try {
   await Promise.all(working)
   let pending = 0
   await forEachConcurrent(receipts, CONCURRENT_POLLS, async (receipt) => {
-    await until('the drain', async () => {
+    await waitFor('the drain', async () => {
       const response = await fetch(`${url}/receipts/${receipt}`)
       return ((await response.json()) as { state: string }).state === 'committed'
     }).catch(() => pending++)

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import { addressOf, CLIENTS } from '../cluster/network.ts'
 import { succeeds } from '../image/container.ts'
 import { exported, run } from '../image/image.ts'
@@ -82,7 +82,7 @@ export async function startControlPlane(
     ...(isStock ? [] : ['--feature-gates=MaxUnavailableStatefulSet=true']),
     ...serverFlags,
   ])
-  await until(
+  await untilNone(
     'the API server',
     succeeds(async () => assert((await fetch(`${SERVER}/readyz`)).ok)),
   )

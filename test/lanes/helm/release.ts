@@ -8,7 +8,8 @@ import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseAllDocuments } from 'yaml'
 import { must } from '../../../src/base/assert.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 import { addressOf, separate } from '../cluster/network.ts'
 import { startDns, succeeds } from '../image/container.ts'
@@ -54,8 +55,8 @@ const evict = (name: string): Promise<unknown> =>
     kind: 'Eviction',
     metadata: { name },
   })
-const eventually = (name: string, holds: () => boolean): Promise<void> =>
-  until(name, () => (holds() ? [] : [name]))
+const untilHolds = (name: string, holds: () => boolean): Promise<void> =>
+  untilNone(name, () => (holds() ? [] : [name]))
 
 async function prepareCluster(): Promise<void> {
   await startControlPlane(directory)
@@ -88,7 +89,7 @@ async function uninstall(): Promise<void> {
   const { beforeSignal } = kubelet
   kubelet.beforeSignal = () => Promise.resolve()
   await run('helm', 'uninstall', 'stratalog')
-  await eventually('the end of all pods', () => kubelet.pods.size === 0)
+  await untilHolds('the end of all pods', () => kubelet.pods.size === 0)
   kubelet.beforeSignal = beforeSignal
 }
 
@@ -96,7 +97,7 @@ async function uninstall(): Promise<void> {
 async function awaitLog(pattern: RegExp, action: () => Promise<unknown>): Promise<void> {
   const previous = kubelet.find('stratalog-rollout')
   await action()
-  await eventually(`the rollout's line ${pattern.source}`, () => {
+  await untilHolds(`the rollout's line ${pattern.source}`, () => {
     const running = kubelet.find('stratalog-rollout')
     if (running === previous || running?.container === undefined) return false
     return pattern.test(readFileSync(join(directory, `${running.pod.metadata.name}.log`), 'utf8'))
@@ -105,7 +106,7 @@ async function awaitLog(pattern: RegExp, action: () => Promise<unknown>): Promis
 
 async function repairInstall(): Promise<void> {
   await upgrade('image=stratalog:wrong')
-  await eventually('three pending pods', () => BROKERS.every((name) => kubelet.find(name)))
+  await untilHolds('three pending pods', () => BROKERS.every((name) => kubelet.find(name)))
   await helm(...CHART, '--wait', '--timeout=15m')
   assert(BROKERS.every((name) => podOf(name).isReady))
   assert.equal(new Set((await admin('cluster status')).match(/zone-\w/g)).size, 3)
@@ -116,7 +117,7 @@ async function repairInstall(): Promise<void> {
 async function upgradeWithoutController(): Promise<void> {
   const hosts = BROKERS.map((name) => podOf(name).host)
   const repairs = [1, 2].map((at) => separate(hosts.slice(0, at), hosts.slice(at)))
-  await eventually('three unready pods', () => BROKERS.every((name) => !podOf(name).isReady))
+  await untilHolds('three unready pods', () => BROKERS.every((name) => !podOf(name).isReady))
   await upgrade('brokers.settings.num\\.partitions=6')
   await assert.rejects(upgrade('external.enabled=true'), /--reset-then-reuse-values/)
   await pause(2000)
@@ -195,7 +196,7 @@ async function checkGateway(ca: string): Promise<void> {
   const topic = 'https://stratalog-gateway.streams.svc.cluster.local:8443/v1/topics/greetings'
   const curl = (...args: string[]): Promise<string> => run('curl', '-fsS', '--cacert', ca, ...args)
   const login = `-uadmin:${password()}`
-  await until(
+  await untilNone(
     'the gateway',
     succeeds(() => curl(login, topic)),
   )
@@ -237,7 +238,7 @@ async function checkMonitoring(): Promise<void> {
     )
     return query(rule?.toJS().spec.groups[0].rules[0].expr)
   }
-  await until(
+  await untilNone(
     'three scrapes',
     succeeds(async () => assert.deepEqual(await query('sum(up)'), ['3'])),
   )
@@ -254,7 +255,7 @@ async function repairUpgrades(): Promise<void> {
   ok('an upgrade to a wrong tag stops no broker')
   kubelet.allowsCrashes = true
   await awaitLog(/stratalog-3 is down/, () => upgrade('brokers.settings.num\\.partitions=none'))
-  await eventually('a crash', () => kubelet.find('stratalog-3')?.isSignalled === true)
+  await untilHolds('a crash', () => kubelet.find('stratalog-3')?.isSignalled === true)
   await pause(8000)
   assert.deepEqual(stopped.splice(0), ['3'])
   await upgrade('brokers.settings.num\\.partitions=3')
@@ -265,12 +266,12 @@ async function repairUpgrades(): Promise<void> {
 }
 
 async function upgradeDuringFailure(): Promise<void> {
-  await until(
+  await untilNone(
     'an allowed eviction',
     succeeds(() => evict('stratalog-2')),
   )
   kubelet.crash('stratalog-1')
-  await until(
+  await untilNone(
     'a refused eviction',
     succeeds(() => assert.rejects(evict('stratalog-2'), /budget/)),
   )
@@ -291,7 +292,7 @@ async function growAndShrink(): Promise<void> {
   await assert.rejects(upgrade('brokers.count=3'), /cluster drain 4/)
   await admin('cluster drain 4 --wait')
   await upgrade('brokers.count=3,brokers.drained={4}')
-  await eventually('the end of broker 4', () => kubelet.find('stratalog-4') === undefined)
+  await untilHolds('the end of broker 4', () => kubelet.find('stratalog-4') === undefined)
   assert.deepEqual(stopped.splice(0), ['4'])
   await admin('cluster remove 4')
   await assert.rejects(upgrade('brokers.count=4'), /Remove 4 from brokers.drained/)

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { scratch } from '../../stores/child.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 const launcher = resolve('bin/stratalog')
@@ -19,7 +19,7 @@ const flags = ['--data-dir', join(directory, 'data'), '--store', store.url]
 const broker = spawn(launcher, ['start', ...flags], { env, stdio: ['ignore', 'pipe', 'ignore'] })
 let output = ''
 broker.stdout.on('data', (data) => (output += String(data)))
-await until('the ready line', () => (output.includes('ready ') ? [] : [output]))
+await untilNone('the ready line', () => (output.includes('ready ') ? [] : [output]))
 const python = `${process.env['LANE_ENGINES']}/venv/bin/python`
 const endpoint = new URL(store.url).searchParams.get('endpoint') ?? ''
 const argv = [join(import.meta.dirname, 'history.py'), launcher, endpoint]

@@ -9,7 +9,8 @@ import { parseArgs } from 'node:util'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { must } from '../../../src/base/assert.ts'
 import { readTable } from '../../../src/services/iceberg/core/reader.ts'
-import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, kafkaOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 
 const { values } = parseArgs({
@@ -64,7 +65,7 @@ async function untilInTable(name: string): Promise<void> {
       const next = (await readTable(store, topic.id))?.nextOffsets[partition] ?? 0
       return next >= end ? [] : [`${name}-${partition} is at ${next} of ${end}`]
     }
-    await until('the table', lacking, WAIT_MS)
+    await untilNone('the table', lacking, { limitMs: WAIT_MS })
   }
   await store.close()
 }
@@ -95,7 +96,7 @@ await brokers.run(async () => {
   }
   const local = async (): Promise<string[]> =>
     ((await boundsOf('events', 0))['localStart'] ?? 0) > 0 ? [] : ['offset 0 is on disk']
-  await until('the archive', local, WAIT_MS)
+  await untilNone('the archive', local, { limitMs: WAIT_MS })
   await brokers.cli(['topic', 'alter', 'events', ...table.flatMap((one) => ['--config', one])])
   const rounds = Math.max(kills, 2)
   for (let round = 0; round < rounds; round++) {
@@ -115,7 +116,7 @@ await brokers.run(async () => {
       () => [],
       () => ['no response'],
     )
-  await until('the gateway', ready, WAIT_MS)
+  await untilNone('the gateway', ready, { limitMs: WAIT_MS })
   const engines = values.engines.split(',')
   for (const engine of engines) {
     const command = `${process.env['LANE_ENGINES']}/venv/bin/python`

@@ -6,7 +6,8 @@ import { connect, createServer } from 'node:net'
 import { basename, dirname, join, resolve } from 'node:path'
 import { pipeline } from 'node:stream'
 import { must } from '../../../src/base/assert.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers } from '../cluster/brokers.ts'
 import { Load, QUICK_RETRIES } from '../cluster/load.ts'
 import { addressOf } from '../cluster/network.ts'
 import type { Container, Mount } from './container.ts'
@@ -72,7 +73,7 @@ async function up(name: string, built: Image): Promise<void> {
 
 function healthy(name: string): Promise<void> {
   const [, ...command] = must(services[name]?.healthcheck, 'It has a health check').test
-  return until(
+  return untilNone(
     name,
     succeeds(() => containerOf(name).exec(...command)),
   )
@@ -109,7 +110,7 @@ async function checkGatewayAndMetrics(): Promise<void> {
   const curl = (...args: string[]): Promise<string> =>
     run('curl', '-sS', '--fail-with-body', ...args)
   const topic = 'http://127.0.0.1:8080/v1/topics/greetings'
-  await until(
+  await untilNone(
     'the gateway',
     succeeds(() => curl('-XPUT', topic)),
   )
@@ -119,7 +120,7 @@ async function checkGatewayAndMetrics(): Promise<void> {
   ok('a record from the gateway reaches a consumer in a container')
 
   const api = 'http://127.0.0.1:9090/api/v1'
-  await until(
+  await untilNone(
     'four targets',
     succeeds(async () => assert.match(await curl(`${api}/query?query=sum(up)`), /"4"/)),
   )

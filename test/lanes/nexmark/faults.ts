@@ -12,7 +12,8 @@ import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { connect } from '../../../src/client/client.ts'
 import { Processors } from '../../../src/process/admin.ts'
-import { Brokers, internalOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, internalOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 import { SQL, START_MS, TOPICS, generate, type Event } from './nexmark.ts'
 
@@ -62,7 +63,7 @@ function addWorker(): void {
 
 /** Waits until `count` workers hold all tasks, and with `runs` until those have their state. */
 const sharedBy = (count: number, runs = true): Promise<void> =>
-  until(
+  untilNone(
     `${count} workers`,
     async () => {
       const { tasks = [], state } = (await status()) ?? {}
@@ -71,7 +72,7 @@ const sharedBy = (count: number, runs = true): Promise<void> =>
         ? []
         : [JSON.stringify(tasks)]
     },
-    WAIT_MS_MAX,
+    { limitMs: WAIT_MS_MAX },
   )
 
 /** One transaction keeps the partitions in step, as a producer that is never delayed would. */
@@ -82,14 +83,14 @@ async function write(chunk: readonly Event[]): Promise<void> {
   })
   const idempotencyKey = `chunk-${written++}`
   const send = () => log().transact({ records: Object.fromEntries(lists) }, { idempotencyKey })
-  await until(
+  await untilNone(
     'a write',
     () =>
       send().then(
         () => [],
         (error: unknown) => [error],
       ),
-    WAIT_MS_MAX,
+    { limitMs: WAIT_MS_MAX },
   )
 }
 
@@ -149,14 +150,14 @@ const FAULTS: Record<string, () => unknown> = {
 }
 
 const cli = (...words: string[]): Promise<void> =>
-  until(
+  untilNone(
     words.join(' '),
     () =>
       brokers.cli(words).then(
         () => [],
         (error: unknown) => [error],
       ),
-    WAIT_MS_MAX,
+    { limitMs: WAIT_MS_MAX },
   )
 
 async function answers(): Promise<Map<string, string[]>> {
@@ -218,7 +219,7 @@ await brokers.run(async () => {
     ['person', { id: -2, name: '', city: '', state: '', time }],
   ])
   const rows: Record<string, number> = {}
-  await until(
+  await untilNone(
     'all events',
     async () => {
       const { counts, tasks = [] } = (await status()) ?? {}
@@ -226,12 +227,14 @@ await brokers.run(async () => {
         ? []
         : [JSON.stringify(tasks)]
     },
-    WAIT_MS_MAX,
+    { limitMs: WAIT_MS_MAX },
   )
   equal((await status())?.counts.late, 0, 'A fault has made records late')
   for (const [query, expected] of await answers()) {
     ok(expected.length > 0)
-    await until(query, async () => expected.slice((await rowsOf(query)).length), WAIT_MS_MAX)
+    await untilNone(query, async () => expected.slice((await rowsOf(query)).length), {
+      limitMs: WAIT_MS_MAX,
+    })
     deepEqual(await rowsOf(query), expected)
     rows[query] = expected.length
   }

@@ -22,7 +22,7 @@ import {
   DOMAIN,
   download,
 } from './stage.ts'
-import { eventually, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
+import { untilPasses, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
 import { field, isSkipped, startsReleased, startStage, STRIMZI, underKills } from './stage.ts'
 
 const [, example = ''] =
@@ -70,8 +70,8 @@ async function holders(): Promise<string> {
 
 /** Waits until exactly these brokers have stopped, each once, and the cluster is ready. */
 async function settle(ids: string): Promise<void> {
-  await eventually(`the stop of ${ids}`, () => assert(stopped.length >= ids.length))
-  await eventually('all pods', () => {
+  await untilPasses(`the stop of ${ids}`, () => assert(stopped.length >= ids.length))
+  await untilPasses('all pods', () => {
     const brokers = [...kubelet.pods.values()].filter(({ pod }) => /g-\d$/.test(pod.metadata.name))
     assert(
       brokers.length >= 3 &&
@@ -119,7 +119,9 @@ async function renew(): Promise<void> {
   await shell(`kubectl annotate ${CLUSTER} stratalog.io/renew=1`)
   await settle('123')
   for (const id of [1, 2, 3])
-    await eventually('the certificate', async () => assert.notEqual(await servedSerial(id), before))
+    await untilPasses('the certificate', async () =>
+      assert.notEqual(await servedSerial(id), before),
+    )
 }
 
 /** The spec drops a field while it is paused, so only the new operator can remove it. */
@@ -130,7 +132,7 @@ async function upgradeOperator(): Promise<void> {
   assert.match(await field('pvc', '..ownerReferences'), /Stratalog/)
   await run('kubectl', 'apply', '-f', 'infra/helm/operator/crds')
   await installOperator('replicas=1,namespaces={streams}')
-  await eventually('the new operator', async () =>
+  await untilPasses('the new operator', async () =>
     assert.equal(await field('pvc', '..ownerReferences'), ''),
   )
   await shell(`kubectl annotate ${CLUSTER} stratalog.io/paused-`)
@@ -218,7 +220,7 @@ async function growVolumes(): Promise<void> {
     api('PATCH', `${NAMESPACE}/persistentvolumeclaims/data-stratalog-${id}/status`, { status })
   const pending = { type: 'FileSystemResizePending', status: 'True' }
   await report(2, { conditions: [{ ...pending, lastTransitionTime: new Date() }] })
-  await eventually('the restart', () => assert.deepEqual(stopped, ['2']))
+  await untilPasses('the restart', () => assert.deepEqual(stopped, ['2']))
   await awaitVerdict(CLUSTER, /is growing/)
   for (const id of [1, 2, 3]) await report(id, { capacity: { storage: '1Ti' }, conditions: null })
   await settle('2')
@@ -278,7 +280,7 @@ async function handOver(): Promise<void> {
   assert.equal(leaders.length, 1)
   const labels = { 'stratalog.io/cluster': 'stratalog' }
   await apply(resource('Topic', 'intruder', {}, { namespace: 'default', labels }))
-  await eventually('the refusal', async () => {
+  await untilPasses('the refusal', async () => {
     const object = await api('GET', pathOf('topics/intruder', 'namespaces/default'))
     assert.match(JSON.stringify(object), /a Stratalog in this namespace/)
   })
@@ -289,7 +291,7 @@ async function handOver(): Promise<void> {
 async function deleteCluster(): Promise<void> {
   isEnding = true
   await shell(`kubectl delete ${CLUSTER} --cascade=foreground --timeout=5m`)
-  await eventually('the end of all pods', () => assert(kubelet.find('stratalog') === undefined))
+  await untilPasses('the end of all pods', () => assert(kubelet.find('stratalog') === undefined))
   isEnding = false
 }
 
@@ -351,7 +353,7 @@ async function adopt(): Promise<void> {
   await change(CLUSTER, { deletionPolicy: 'Delete' })
   await settle('')
   await deleteCluster()
-  await eventually('the end of the claims', async () => assert.equal(await claims(), ''))
+  await untilPasses('the end of the claims', async () => assert.equal(await claims(), ''))
   ok('it replaces a volume on request, and deletes all only if the resource says so')
 }
 
@@ -389,7 +391,7 @@ await frame.run(async () => {
     await declare(startsReleased ? released : present)
     await settle('')
     await download('stratalog-admin')
-    await eventually('a healthy cluster', async () =>
+    await untilPasses('a healthy cluster', async () =>
       assert.equal(new Set((await admin('cluster status')).match(/zone-\w/g)).size, 3),
     )
   })

@@ -16,7 +16,7 @@ import {
   type Settings,
 } from '../../../infra/operator/kube.ts'
 import { must } from '../../../src/base/assert.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import { send, startControlPlane } from '../helm/control-plane.ts'
 import { succeeds } from '../image/container.ts'
 import { ok, run } from '../image/image.ts'
@@ -58,7 +58,7 @@ const declare = (spec: object) => kube.save({ ...STRATALOG, metadata: { name: 's
 const patch = (object: string, spec: object): Promise<string> =>
   run('kubectl', 'patch', object, '--type=merge', '-p', JSON.stringify({ spec }))
 const passUntil = (name: string, check: () => unknown): Promise<void> =>
-  until(
+  untilNone(
     name,
     succeeds(async () => void (await pass(), await check())),
   )
@@ -143,7 +143,7 @@ async function inherit(how: string): Promise<void> {
   const cluster = must(await kube.get<Stratalog>(STRATALOG, 'stratalog'), 'The cluster exists')
   await shell(`kubectl delete ${CLUSTER} --cascade=foreground`)
   // Its objects do not block that deletion, so they can go later.
-  await until('its objects', async () =>
+  await untilNone('its objects', async () =>
     [...(await listObjects(context, cluster)).values()].filter((one) => isOwnedBy(one, cluster)),
   )
   await shell('kubectl delete secret --selector owner=helm; kubectl delete pvc --all')
@@ -170,7 +170,7 @@ await frame.run(async () => {
   // A pod without a node is deleted at once.
   await shell('kubectl delete nodes,pv --all --wait=false')
   await apply(JSON.stringify(definitionOf('Stratalog')))
-  await until(
+  await untilNone(
     'the definition',
     succeeds(() => kube.list(STRATALOG)),
   )

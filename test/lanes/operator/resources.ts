@@ -14,7 +14,7 @@ import {
   change,
   DOMAIN,
   download,
-  eventually,
+  untilPasses,
 } from './stage.ts'
 import { get, pathOf, read, shell, STRIMZI } from './stage.ts'
 
@@ -45,7 +45,7 @@ export async function applyResources(): Promise<void> {
   await awaitAll()
   await Promise.all(['ann', 'bob', 'vault'].map(download))
   for (const login of [withPassword('ann'), withCertificate('bob')]) {
-    await eventually('the rights', () => write('Clicks_V2', login))
+    await untilPasses('the rights', () => write('Clicks_V2', login))
     await assert.rejects(write('orders', login), /AUTHORIZATION/)
   }
   await admin("apply next.yaml --check --secrets . --owner lane --take-from 'the resource *'")
@@ -75,7 +75,7 @@ export async function refuseMistakes(): Promise<void> {
   await awaitVerdict('topics/offsets', /is internal/)
   await awaitVerdict('topics/doomed')
   assert.equal((await get('topics/kept')).metadata.finalizers, undefined)
-  await eventually('the event', async () =>
+  await untilPasses('the event', async () =>
     assert.match(await shell('kubectl events --for topic/orders'), /Warning +Failed/),
   )
   for (const right of ['get secrets -n default', 'list secrets', 'create rolebindings'])
@@ -84,7 +84,7 @@ export async function refuseMistakes(): Promise<void> {
 
   await admin('acl grant bob --operation all --topic drifted')
   await shell('kubectl delete kafkauser ann; kubectl delete --timeout=5m -f next.yaml')
-  await eventually('the deletions', async () => {
+  await untilPasses('the deletions', async () => {
     const all = await admin('export --only topic,user,acl')
     assert.deepEqual(all.match(/\b(ann|doomed|drifted|kept)\b/g), ['kept'])
   })
@@ -94,7 +94,7 @@ export async function refuseMistakes(): Promise<void> {
 /** No watch reports a Secret, so this also proves the periodic pass. */
 export async function rotatePassword(): Promise<void> {
   await shell(`kubectl patch secret vault -p '{"stringData":{"billing":"second"}}'`)
-  await eventually('the new password', async () => {
+  await untilPasses('the new password', async () => {
     await download('billing')
     assert.equal(read('billing/password'), 'second')
     await shell(`stratalog topic list ${withPassword('billing')}`)
@@ -136,7 +136,7 @@ export async function applyExamples(): Promise<void> {
   const login = withCertificate('my-user')
   const asUser = (line: string) => shell(`stratalog ${line} ${login}`)
   const consume = 'consume --from start --until-end'
-  await eventually('the rights', () => write('my-topic', login))
+  await untilPasses('the rights', () => write('my-topic', login))
   assert.match(await asUser(`${consume} my-topic --group my-group`), /x/)
   await assert.rejects(write('orders', login), /AUTHORIZATION/)
   for (const line of [
@@ -158,7 +158,7 @@ export async function createTopics(count: number): Promise<void> {
     for (const name of names) await api('POST', pathOf('topics'), { ...head, metadata: { name } })
   }
   await Promise.all(Array.from({ length: 16 }, create))
-  await eventually('all topics', async () => {
+  await untilPasses('all topics', async () => {
     await pause(3000)
     const { items } = await api<{ items: Reported[] }>('GET', pathOf('topics'))
     const bulk = items.filter(({ metadata }) => metadata.name.startsWith('bulk'))
@@ -173,7 +173,7 @@ export async function checkIdle(kubelet: Kubelet, seconds: number): Promise<void
     read('writes.log').length,
     await admin('consume __stratalog_apply --from start --until-end'),
   ]
-  await eventually('a period without writes', async () => {
+  await untilPasses('a period without writes', async () => {
     const before = await writes()
     // This wakes the pass over the resources.
     await shell(`kubectl label topic orders --overwrite poked=${Date.now()}`)

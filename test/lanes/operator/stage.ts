@@ -6,7 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { definitionOf } from '../../../infra/codegen/resources.ts'
 import type { Reported } from '../../../infra/operator/status.ts'
 import { STRIMZI_GROUP } from '../../../src/manage/apply/kinds.ts'
-import { Brokers, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers } from '../cluster/brokers.ts'
 import { addNode, api, daemon, NAMESPACE, startControlPlane } from '../helm/control-plane.ts'
 import { Kubelet } from '../helm/kubelet.ts'
 import { startDns, succeeds } from '../image/container.ts'
@@ -32,11 +33,11 @@ export const shell = (script: string): Promise<string> =>
 /** Runs the command line, logged in as the super user. */
 export const admin = (line: string): Promise<string> =>
   shell(`stratalog ${line} --profile stratalog-admin/profile.yaml`)
-export const eventually = (name: string, check: () => unknown): Promise<void> =>
-  until(
+export const untilPasses = (name: string, check: () => unknown): Promise<void> =>
+  untilNone(
     name,
     succeeds(async () => await check()),
-    WAIT_MS_MAX,
+    { limitMs: WAIT_MS_MAX },
   )
 
 export const pathOf = (name: string, namespace = NAMESPACE): string =>
@@ -55,7 +56,7 @@ export async function apply(...texts: string[]): Promise<void> {
 
 /** Waits for the operator's verdict on the present spec. */
 export const awaitVerdict = (name: string, pattern = /^Ready/): Promise<void> =>
-  eventually(`${name} to be ${pattern.source}`, async () => {
+  untilPasses(`${name} to be ${pattern.source}`, async () => {
     const { metadata, status } = await get(name)
     assert.equal(status?.['observedGeneration'], metadata.generation)
     assert.match(`${status?.conditions?.[0]?.reason}: ${status?.conditions?.[0]?.message}`, pattern)
@@ -164,7 +165,7 @@ export async function installOperator(values: string, isReleased = false): Promi
   if (isFull) await run('helm', 'upgrade', '--install', ...chart)
   else {
     await apply(await run('helm', 'template', '--include-crds', ...chart))
-    await eventually('the definitions', () =>
+    await untilPasses('the definitions', () =>
       shell('kubectl wait crd --all --for=condition=Established'),
     )
   }

@@ -7,7 +7,7 @@ import { Processors } from '../../../src/process/admin.ts'
 import type { Message } from '../../../src/process/core/shuffle.ts'
 import type { ProcessorOptions } from '../../../src/process/process.ts'
 import { SUFFIX, shuffleTopicOf, stateTopicOf } from '../../../src/process/runtime/layout.ts'
-import { until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
 import type { Launch } from './worker.ts'
 
 const TASKS = 4
@@ -133,7 +133,7 @@ export class Site {
       stall(topic, partition) {
         const part = `/${topic}/partitions/${partition ?? ''}`
         child.send(part)
-        return until('a stall', () => (messages.includes(`stalls ${part}`) ? [] : [part]))
+        return untilNone('a stall', () => (messages.includes(`stalls ${part}`) ? [] : [part]))
       },
       stop(signal) {
         child.kill(signal)
@@ -161,8 +161,8 @@ export class Site {
   }
 
   /** Like `until`, with a shorter limit. */
-  wait(what: string, pending: Parameters<typeof until>[1]): Promise<void> {
-    return until(`${what} of ${this.name}`, pending, WAIT_MS)
+  wait(what: string, pending: Parameters<typeof untilNone>[1]): Promise<void> {
+    return untilNone(`${what} of ${this.name}`, pending, { limitMs: WAIT_MS })
   }
 
   /** Returns the steps to which records are under way between tasks. */

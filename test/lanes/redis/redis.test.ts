@@ -11,10 +11,10 @@ import type { LinkPorts } from '../../../adapters/cache/redis-link.ts'
 import { Quotas } from '../../../edge/auth/quota.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
-import { until } from '../../broker/harness.ts'
 import { keptBlocksContract } from '../../contract/kept-blocks.ts'
 import { blockOf, same } from '../../contract/test-blocks.ts'
 import { freePort } from '../../interop/ports.ts'
+import { until } from '../../support/wait.ts'
 import { startRedis, type RedisServer } from './server.ts'
 
 const clock = createClock()

@@ -7,7 +7,8 @@ import { requestLink } from '../../../src/services/links/commands/requests.ts'
 import type { LinkRequest, LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { Client as RawClient, batchOf } from '../../broker/harness.ts'
 import { produce } from '../../broker/requests.ts'
-import { Brokers, internalOf, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, internalOf, kafkaOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 
 const [EAST, WEST] = [1, 2]
@@ -26,7 +27,7 @@ async function order(
 }
 
 const watch = (id: number, name: string, holds: (status: LinkStatus) => boolean): Promise<void> =>
-  until(`the link ${name}`, async () => {
+  untilNone(`the link ${name}`, async () => {
     const status = await order(id, name, { action: 'status' })
     return holds(status) ? [] : [JSON.stringify(status)]
   })

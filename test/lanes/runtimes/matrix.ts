@@ -8,14 +8,15 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Producer, connect, type ConnectOptions } from '../../../src/client/client.ts'
 import { trustingFetch } from '../../../src/platform/http/trusting-fetch.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
 import { startStoreServer } from '../../stores/server.ts'
+import { until } from '../../support/wait.ts'
 
 const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
 const WAIT_MS = 60_000
+const PATIENCE = { limitMs: WAIT_MS, everyMs: 100 }
 const LOCAL = ['--http', '127.0.0.1:0']
 const TIERED = {
   'remote.storage.enable': 'true',
@@ -47,14 +48,6 @@ const credentials = Object.fromEntries(
 const storeUrl = (cloud: number, prefix: string): string =>
   (servers[cloud % servers.length]?.url ?? '').replace('?', `/${prefix}?`)
 
-async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = Date.now() + WAIT_MS
-  while (!(await isDone())) {
-    assert(Date.now() < endMs, `Timed out waiting for ${what}`)
-    await sleep(100)
-  }
-}
-
 /** Starts a broker or a gateway, and returns its HTTP address. */
 async function start(runtime: string, words: readonly string[]) {
   const env = { ...process.env, ...credentials, STRATALOG_RUNTIME: runtime }
@@ -64,7 +57,7 @@ async function start(runtime: string, words: readonly string[]) {
   for (const stream of [child.stdout, child.stderr])
     stream.on('data', (bytes: Uint8Array) => (output += String(bytes)))
   const address = (): string => /^ready .*http=(\S+)/m.exec(output)?.[1] ?? ''
-  await until(`${words[0]} to start`, () => address() !== '' || child.exitCode !== null)
+  await until(() => address() !== '' || child.exitCode !== null, Boolean, PATIENCE)
   assert.notEqual(address(), '', output)
   return { child, address: address() }
 }
@@ -98,16 +91,20 @@ async function expectRecords(
 const untilArchived = (
   { url, fetch: send = fetch }: ConnectOptions,
   topic: string,
-): Promise<void> =>
-  until(`the archive of ${topic}`, async () => {
-    const response = await send(`${url}/v1/topics/${topic}/partitions/0`, {})
-    const bounds = (await response.json()) as {
-      end: number
-      localStart?: number
-      isArchiveEnd?: true
-    }
-    return bounds.isArchiveEnd ? bounds.end === VALUES.length : bounds.localStart !== undefined
-  })
+): Promise<boolean> =>
+  until(
+    async () => {
+      const response = await send(`${url}/v1/topics/${topic}/partitions/0`, {})
+      const bounds = (await response.json()) as {
+        end: number
+        localStart?: number
+        isArchiveEnd?: true
+      }
+      return bounds.isArchiveEnd ? bounds.end === VALUES.length : bounds.localStart !== undefined
+    },
+    Boolean,
+    PATIENCE,
+  )
 
 /** Each runtime has another cloud as its main store, and the other two as mirrors. */
 async function clouds(runtime: string, turn: number): Promise<void> {
@@ -227,9 +224,13 @@ async function secureCluster(runtime: string, turn: number): Promise<void> {
     ).committed(AbortSignal.timeout(WAIT_MS))
     await expectRecords(options, 'hot', [...VALUES, 'after'])
     await expectRecords(options, 'cold')
-    await until('the index', async () => {
-      return (await table.count({ term: 'confidential term' }).catch(() => 0)) === 1
-    })
+    await until(
+      async () => {
+        return (await table.count({ term: 'confidential term' }).catch(() => 0)) === 1
+      },
+      Boolean,
+      PATIENCE,
+    )
   } finally {
     trusting.close()
   }

@@ -13,7 +13,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
-import { Brokers, kafkaOf, until } from '../cluster/brokers.ts'
+import { untilNone } from '../../support/wait.ts'
+import { Brokers, kafkaOf } from '../cluster/brokers.ts'
 import { QUICK_TIMEOUTS } from '../cluster/load.ts'
 
 /** Long enough for a JVM to start and restore its state on a busy machine. */
@@ -90,7 +91,7 @@ function startChecker(): ChildProcess {
 
 function counted(words: number): Promise<void> {
   const pending = (): string[] => (totals.counted < words ? [JSON.stringify(totals)] : [])
-  return until(`${words} counts`, pending, CATCH_UP_MS_MAX)
+  return untilNone(`${words} counts`, pending, { limitMs: CATCH_UP_MS_MAX })
 }
 
 /** Waits for the count of a word that is not written yet. */
@@ -100,7 +101,7 @@ const catchUp = (): Promise<void> => counted(totals.written + 1)
 async function freezeInTransaction(application: ChildProcess): Promise<void> {
   // `application.kill` would also excuse a later exit.
   const pid = must(application.pid, 'The application runs')
-  await until('an open transaction', async () => {
+  await untilNone('an open transaction', async () => {
     process.kill(pid, 'SIGCONT')
     await pause(prng.below(300))
     process.kill(pid, 'SIGSTOP')
@@ -111,7 +112,7 @@ async function freezeInTransaction(application: ChildProcess): Promise<void> {
 
 /** Waits until the sessions of killed members have ended. Only an empty group can be converted. */
 async function emptied(broker: number): Promise<void> {
-  await until('an empty group', async () => {
+  await untilNone('an empty group', async () => {
     const groups = await brokers.cli(['group', 'list'], broker).catch(String)
     return groups.includes('Empty') ? [] : [groups]
   })
@@ -169,7 +170,7 @@ await brokers.run(async () => {
     brokers.note(`round ${round}, ${protocol}: ${JSON.stringify(totals)}`)
   }
   checker.stdin?.end()
-  await until('the last line', () => (totals.isWriting ? ['the checker writes'] : []))
+  await untilNone('the last line', () => (totals.isWriting ? ['the checker writes'] : []))
   await counted(totals.written)
   if (protocol === 'streams') await examine(application)
   brokers.expectNoDeclaredLoss()

@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { StoreServerName } from '../../stores/server.ts'
+import { until } from '../../support/wait.ts'
 import type { BrokerProcess } from '../support/durability.ts'
 import { Middlebox } from './middlebox.ts'
 import { HashingProducer, replay } from './records.ts'
@@ -19,12 +20,12 @@ import {
 } from './refusals.ts'
 import {
   archivedEnds,
+  patience,
   waitUntilVerified,
   createTopic,
   runOrThrow,
   Stage,
   stopCleanly,
-  until,
   type Environment,
   type BucketAccess,
 } from './stage.ts'
@@ -107,8 +108,8 @@ function expectOneWarning(broker: BrokerProcess, pattern: RegExp): string {
   return pattern.exec(first)?.[0] ?? ''
 }
 
-const waitForWarning = (broker: BrokerProcess, pattern: RegExp): Promise<void> =>
-  until(() => warningsOf(broker).some((line) => pattern.test(line)))
+const waitForWarning = (broker: BrokerProcess, pattern: RegExp): Promise<boolean> =>
+  until(() => warningsOf(broker).some((line) => pattern.test(line)), Boolean, patience())
 
 /** Waits until the topic is archived up to `end`. */
 async function waitForArchive(place: BucketAccess, end: number, topic = TOPIC): Promise<void> {
@@ -117,7 +118,7 @@ async function waitForArchive(place: BucketAccess, end: number, topic = TOPIC): 
     now = await archivedEnds(place, topic)
     return now === end
   }
-  await until(condition).catch((cause: unknown) => {
+  await until(condition, Boolean, patience()).catch((cause: unknown) => {
     throw new Error(`${now} of ${end} records of ${topic} are archived`, { cause })
   })
 }
@@ -171,7 +172,7 @@ const scenarios: Record<string, () => Promise<string>> = {
   'a bucket of another cluster': async () => {
     const place = stage.place('taken')
     const other = await started('other', place)
-    await until(async () => (await objects(place, /cluster\.json/)) > 0)
+    await until(async () => (await objects(place, /cluster\.json/)) > 0, Boolean, patience())
     await stopCleanly(other)
     return failThenRecover('three', place, /Cannot use \w+:[^"]*it belongs to cluster[^"]*/)
   },
@@ -201,7 +202,7 @@ const scenarios: Record<string, () => Promise<string>> = {
     const before = await objects(place, /\.seg$/)
     await stopCleanly(faulty)
     const healthy = await started('five', place)
-    await until(async () => (await objects(place, /^gone\//)) === 0)
+    await until(async () => (await objects(place, /^gone\//)) === 0, Boolean, patience())
     const after = await objects(place, /\.seg$/)
     await stopCleanly(healthy)
     if (after >= before) throw new Error(`${after} segments stay of ${before}`)
@@ -238,7 +239,7 @@ const scenarios: Record<string, () => Promise<string>> = {
     await waitForArchive(place, RECORDS)
     const producing = new HashingProducer(faulty.bootstrap, 'steady')
     const all = producing.run(24 << 20)
-    await until(() => producing.acknowledgedBytes > 4 << 20, 30_000, 5)
+    await until(() => producing.acknowledgedBytes > 4 << 20, Boolean, patience(30_000, 5))
     await box.down()
     for (let i = 0; i < 2; i++) await produce(faulty)
     const pattern = /[^"]*cannot be reached[^"]*/
@@ -270,7 +271,7 @@ const scenarios: Record<string, () => Promise<string>> = {
     await createTopic(old, TOPIC, TIERED)
     await produceAndCheck(old, RECORDS)
     await waitForArchive(place, RECORDS)
-    await until(async () => (await objects(place, /^meta\//)) > 0)
+    await until(async () => (await objects(place, /^meta\//)) > 0, Boolean, patience())
     await pause(OBSERVE_MS)
     const args = ['--data-dir', `${stage.directory}/elsewhere`, '--store', place.store]
     await runOrThrow(['tier', 'restore', ...args], place.environment)

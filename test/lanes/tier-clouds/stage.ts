@@ -5,10 +5,10 @@ import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { startStoreServer, type StoreServer, type StoreServerName } from '../../stores/server.ts'
 import { freePort } from '../../interop/ports.ts'
+import { type Patience, until } from '../../support/wait.ts'
 import { BrokerProcess } from '../support/durability.ts'
 
 const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
@@ -40,19 +40,11 @@ export interface CommandResult {
   readonly errors: string
 }
 
-/** Polls every `everyMs` until the condition holds. */
-export async function until(
-  condition: () => Promise<boolean> | boolean,
-  limitMs = 120_000,
-  everyMs = 100,
-): Promise<void> {
-  const deadline = performance.now() + limitMs
-  for (let askedMs = performance.now(); !(await condition()); askedMs = performance.now()) {
-    if (askedMs > deadline) throw new Error('timed out')
-    // Some conditions start a process, which must not take the CPU from the broker.
-    await pause(Math.max(everyMs, Math.min(2 * (performance.now() - askedMs), 4_000)))
-  }
-}
+/** Some conditions start a process, so a costly poll leaves the CPU to the broker for a while. */
+export const patience = (limitMs = 120_000, everyMs = 100): Patience => ({
+  limitMs,
+  everyMs: (pollMs) => Math.max(everyMs, Math.min(2 * pollMs, 4_000)),
+})
 
 /** Runs the command line with `input`, for at most two minutes. */
 export async function run(
@@ -219,7 +211,7 @@ export async function waitUntilVerified(place: BucketAccess): Promise<void> {
     report = await verifyBucket(place)
     return report.findings.length === 0
   }
-  await until(condition).catch((cause: unknown) => {
+  await until(condition, Boolean, patience()).catch((cause: unknown) => {
     throw new Error(`verification failed: ${JSON.stringify(report)}`, { cause })
   })
 }

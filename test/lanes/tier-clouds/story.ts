@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { listMoments } from '../../../src/services/restore/core/moments.ts'
 import type { StoreServerName } from '../../stores/server.ts'
+import { until } from '../../support/wait.ts'
 import type { BrokerProcess } from '../support/durability.ts'
 import { commitOffsets, committedOffsets, settingsOf } from './admin.ts'
 import { PARTITIONS, HashingProducer, replay, type PartitionDigests } from './records.ts'
@@ -16,10 +17,10 @@ import {
   archivedOf,
   createTopic,
   metric,
+  patience,
   runOrThrow,
   Stage,
   stopCleanly,
-  until,
   verifyBucket,
   type ArchivedPartition,
 } from './stage.ts'
@@ -109,7 +110,7 @@ async function runSteps(broker: BrokerProcess): Promise<void> {
         busy[kill - 1] = await metric(broker, 'stratalog_store_requests_running')
         return (busy[kill - 1] ?? 0) > 0
       }
-      await until(condition, LIMIT_MS, 5)
+      await until(condition, Boolean, patience(LIMIT_MS, 5))
       await broker.stop('SIGKILL')
       await broker.start()
     }
@@ -125,10 +126,10 @@ async function runSteps(broker: BrokerProcess): Promise<void> {
       rows = await archivedOf(place, TOPIC)
       return rows.reduce((sum, { end }) => sum + end, 0) === recordsOf(acknowledged)
     }
-    await until(condition, LIMIT_MS, 1_000)
+    await until(condition, Boolean, patience(LIMIT_MS, 1_000))
     // A partition keeps local.retention.bytes, one segment of overshoot and the active segment.
     const most = PARTITIONS * 4 * segmentBytes
-    await until(() => stage.localBytes('data') <= most)
+    await until(() => stage.localBytes('data') <= most, Boolean, patience())
     const archived = rows.reduce((sum, row) => sum + row.segments, 0)
     if (segmentBytes > 2 * MiB && archived < SEGMENTS) throw new Error(`${archived} segments`)
     const local = (stage.localBytes('data') / MiB).toFixed(0)
@@ -147,13 +148,17 @@ async function runSteps(broker: BrokerProcess): Promise<void> {
 
   await step('tier verify, once orphans of the kills are gone', async () => {
     let orphansMost = 0
-    await until(async () => {
-      const { findings } = await verifyBucket(place, '--names')
-      const bad = findings.filter(({ fault }) => fault !== 'orphaned')
-      if (bad.length > 0) throw new Error(JSON.stringify(bad))
-      orphansMost = Math.max(orphansMost, findings.length)
-      return findings.length === 0
-    }, LIMIT_MS)
+    await until(
+      async () => {
+        const { findings } = await verifyBucket(place, '--names')
+        const bad = findings.filter(({ fault }) => fault !== 'orphaned')
+        if (bad.length > 0) throw new Error(JSON.stringify(bad))
+        orphansMost = Math.max(orphansMost, findings.length)
+        return findings.length === 0
+      },
+      Boolean,
+      patience(LIMIT_MS),
+    )
     const { findings, segments: whole } = await verifyBucket(place)
     if (findings.length > 0) throw new Error(JSON.stringify(findings))
     return [undefined, `0 findings in ${whole} segments, ${orphansMost} orphans before`]
@@ -163,8 +168,8 @@ async function runSteps(broker: BrokerProcess): Promise<void> {
     const offsets = acknowledged.map(({ records }) => Math.floor(records / 2))
     const before = await snapshots()
     await commitOffsets(broker.bootstrap, GROUP, TOPIC, offsets)
-    await until(async () => (await snapshots()) !== before)
-    await until(hasOffsetsInMoment)
+    await until(async () => (await snapshots()) !== before, Boolean, patience())
+    await until(hasOffsetsInMoment, Boolean, patience())
     const settings = await settingsOf(broker.bootstrap, TOPIC, Object.keys(SETTINGS))
     await broker.stop('SIGKILL')
     fs.rmSync(join(stage.directory, 'data'), { recursive: true })

@@ -21,7 +21,7 @@ import {
   request,
   sever,
   topicIn,
-  until,
+  untilStatus,
 } from './regions.ts'
 
 const AFTER_GAP = 2_000_000_000
@@ -34,7 +34,7 @@ test('A promotion waits for an open transaction, fences the source, and can be r
     await app.send(orders, 'open')
     expect(await act(west, 'promote', { dryRun: true })).toMatchObject({ state: 'active' })
     await act(west, 'promote')
-    await until(west, ({ notes }) => notes.join().includes('open transactions of orders'))
+    await untilStatus(west, ({ notes }) => notes.join().includes('open transactions of orders'))
     await expect(produce(east, 'orders', ['late'])).rejects.toThrow('link dr has moved this topic')
     await commit(east, 'billing', 'orders', 1)
     expect(await app.end(true)).toBe(0)
@@ -75,7 +75,7 @@ test('A promotion that is called off gives the source its writes back', () =>
     await (await producerOf(east)).send(orders, 'open')
     await link(west, east)
     await act(west, 'promote')
-    await until(west, ({ notes }) => notes.length > 0)
+    await untilStatus(west, ({ notes }) => notes.length > 0)
     await act(west, 'resume')
     await caughtUp(west)
     expect(await produce(east, 'orders', ['again'])).toBe(1)

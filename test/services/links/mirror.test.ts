@@ -32,7 +32,7 @@ import {
   sever,
   stopped,
   topicIn,
-  until,
+  untilStatus,
 } from './regions.ts'
 
 /** The stored batches of partition 0, without their leader epochs. */
@@ -149,7 +149,7 @@ test('A deletion follows only if the link says so', () =>
     await west.sleep(10_000)
     expect(await committed(west, 'orders')).toEqual(['0:a'])
     await act(west, 'alter', { options: { deletions: true } })
-    await until(west, ({ topics }) => topics.length === 0)
+    await untilStatus(west, ({ topics }) => topics.length === 0)
     expect(west.logged('a link no longer copies a topic')).not.toEqual([])
     expect(west.logged('a link has a problem')).toEqual([])
   }))
@@ -219,10 +219,13 @@ test('A paused link reports its lag, and a severed one its problem', () =>
     await link(west, east)
     await act(west, 'pause')
     await produce(east, 'orders', ['a', 'b'])
-    await until(west, ({ lagRecords, lagSeconds }) => lagRecords === 2 && (lagSeconds ?? 0) > 5)
+    await untilStatus(
+      west,
+      ({ lagRecords, lagSeconds }) => lagRecords === 2 && (lagSeconds ?? 0) > 5,
+    )
     sever(east, west)
     await act(west, 'resume')
-    await until(west, ({ problem }) => problem?.kind === 'unreachable')
+    await untilStatus(west, ({ problem }) => problem?.kind === 'unreachable')
     expect(await committed(west, 'orders')).toEqual([])
     east.heal()
     expect((await caughtUp(west)).lagSeconds).toBeLessThan(2)
@@ -234,7 +237,7 @@ test('A source that responds with errors is not called unreachable', () =>
     await east.client.createTopic('orders')
     await link(west, east)
     for (const id of [1, 2, 3]) east.isolate([id])
-    const { problem } = await until(west, (status) => status.problem !== null)
+    const { problem } = await untilStatus(west, (status) => status.problem !== null)
     expect(problem).toMatchObject({ kind: 'unready' })
     east.heal()
     expect((await caughtUp(west)).problem).toBeNull()
@@ -267,7 +270,7 @@ test('The limit on bandwidth holds for the whole link', () =>
     for (let i = 0; i < 60; i++) await produce(east, 'orders', ['x'.repeat(10_000)], i % 2)
     const startedMs = west.nowMs
     await act(west, 'create', { options: { from: addressesOf(east), bytesPerSecond: 50_000 } })
-    await until(west, ({ cutAgeSeconds }) => cutAgeSeconds !== null)
+    await untilStatus(west, ({ cutAgeSeconds }) => cutAgeSeconds !== null)
     expect(west.nowMs - startedMs).toBeGreaterThan(10_000)
     expect(west.nowMs - startedMs).toBeLessThan(16_000)
   }))

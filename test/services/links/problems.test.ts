@@ -14,7 +14,7 @@ import {
   regions,
   request,
   stopped,
-  until,
+  untilStatus,
 } from './regions.ts'
 
 test.each([
@@ -211,7 +211,7 @@ test("A batch above the mirror's limit waits until the limit is raised", () =>
     expect(await stopped(west, 'orders')).toMatchObject({ kind: 'too-large' })
     expect(await committed(west, 'orders')).toEqual([])
     await configure(west, 'orders', 'max.message.bytes', '5000')
-    await until(west, ({ topics }) => topics[0]?.state === 'mirror')
+    await untilStatus(west, ({ topics }) => topics[0]?.state === 'mirror')
     expect(await committed(west, 'orders')).toHaveLength(2)
   }))
 
@@ -226,7 +226,7 @@ test('A partition without a leader holds the groups up only while the link selec
     await link(west, north)
     north.machine(await north.client.leaderOf(lonely)).kill()
     await commit(north, 'billing', 'orders', 1)
-    await until(west, ({ notes }) => notes.includes('Groups and the cut wait for lonely'))
+    await untilStatus(west, ({ notes }) => notes.includes('Groups and the cut wait for lonely'))
     expect(await offsetOf(west, 'billing', 'orders')).toBe(0)
     await act(west, 'alter', { options: { topics: ['!lonely'] } })
     await caughtUp(west)

@@ -17,6 +17,7 @@ import { succeeded } from '../../simulator/client.ts'
 import { SimCluster, formatLine, type SimClusterOptions } from '../../simulator/cluster.ts'
 import { KAFKA_PORT } from '../../simulator/kafka-connection.ts'
 import { decodeBatches } from '../../simulator/records.ts'
+import { until } from '../../support/wait.ts'
 
 /** The Kafka addresses of a cluster. */
 export const addressesOf = ({ machines }: SimCluster): string[] =>
@@ -45,23 +46,16 @@ export async function act(
 }
 
 /** Waits until the status of `dr` passes a test. */
-export async function until(
+export const untilStatus = (
   cluster: SimCluster,
   holds: (status: LinkStatus) => boolean,
-): Promise<LinkStatus> {
-  for (const endMs = cluster.nowMs + 90_000; ;) {
-    const status = await act(cluster, 'status')
-    if (holds(status)) return status
-    if (cluster.nowMs > endMs)
-      throw new Error(`${String(holds)} fails on ${JSON.stringify(status)}`)
-    await cluster.sleep(200)
-  }
-}
+): Promise<LinkStatus> =>
+  until(() => act(cluster, 'status'), holds, { time: cluster, everyMs: 200 })
 
 /** Waits until the cut is from after this call, and the groups and log starts have followed it. */
 export async function caughtUp(target: SimCluster): Promise<LinkStatus> {
   const sinceMs = target.nowMs + 1000
-  return until(
+  return untilStatus(
     target,
     ({ cutAgeSeconds: age }) => age !== null && target.nowMs - 1000 * age > sinceMs,
   )
@@ -81,18 +75,21 @@ export async function link(
 export async function end(target: SimCluster, action: 'promote' | 'failover'): Promise<LinkStatus> {
   const final: LinkState = action === 'promote' ? 'promoted' : 'failed-over'
   await act(target, action)
-  return until(target, ({ state }) => state === final)
+  return untilStatus(target, ({ state }) => state === final)
 }
 
 /** Waits until a topic has stopped, and returns the reason. */
 export async function stopped(target: SimCluster, topic: string): Promise<Problem> {
   const find = ({ topics }: LinkStatus) => topics.find(({ name }) => name === topic)?.problem
-  return must(find(await until(target, (status) => Boolean(find(status)))), 'The topic has stopped')
+  return must(
+    find(await untilStatus(target, (status) => Boolean(find(status)))),
+    'The topic has stopped',
+  )
 }
 
 /** Waits until `dr` has noticed that its source was replaced, and lets it follow the new one. */
 export async function accept(target: SimCluster): Promise<void> {
-  await until(target, ({ problem }) => problem?.kind === 'replaced')
+  await untilStatus(target, ({ problem }) => problem?.kind === 'replaced')
   await act(target, 'resume', { acceptSource: true })
 }
 

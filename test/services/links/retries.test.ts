@@ -17,7 +17,7 @@ import { TOOLS } from '../../simulator/records.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { COMPACTED, SMALL } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, committed, end, link } from './regions.ts'
-import { regions, sever, until } from './regions.ts'
+import { regions, sever, untilStatus } from './regions.ts'
 import { GUARDED, aclOf } from './rules/support.ts'
 
 type Headers = Record<string, string>
@@ -223,7 +223,7 @@ test('A former source that loses the new one in a reversal knows the transaction
     service.locator = () => Promise.reject(new OperatingError('retry', 'No leader'))
     east.heal()
     await act(east, 'reverse', { options: { from: addressesOf(west) } })
-    await until(east, ({ topics }) => topics.every(({ state }) => state !== 'frozen'))
+    await untilStatus(east, ({ topics }) => topics.every(({ state }) => state !== 'frozen'))
     sever(east, west)
     await end(east, 'failover')
     await restart(east)
@@ -280,7 +280,7 @@ test('The keys from a time in which the link could not read their topic follow l
     expect(await transact(east, 'hidden')).toMatch(NEW)
     await west.sleep(5000)
     await controller.deleteAcls(rights)
-    await until(west, ({ topics }) => topics.every(({ problem }) => problem === null))
+    await untilStatus(west, ({ topics }) => topics.every(({ problem }) => problem === null))
     await end(west, 'promote')
     expect(await transact(west, 'hidden')).toMatch(DUPLICATE)
   }))

@@ -18,7 +18,7 @@ import {
   regions,
   sever,
   topicIn,
-  until,
+  untilStatus,
 } from './regions.ts'
 import { takeBack } from './rewind-stage.ts'
 
@@ -232,7 +232,7 @@ test("A queue's workers at the target keep their state, also through a restart",
     expect(await work(west, FATES)).toEqual(['late', 'new'])
     await west.machine(1).stop()
     await west.startAll()
-    await until(west, ({ notes }) => notes.join().includes(GROUP))
+    await untilStatus(west, ({ notes }) => notes.join().includes(GROUP))
     expect(await work(west)).toEqual([])
   }))
 

@@ -11,7 +11,7 @@ import { setConfig } from '../workload/admin.ts'
 import { unpadded } from '../workload/consumer.ts'
 import type { TransactionWorkload } from '../workload/transactions/workload.ts'
 import { compareBucket } from './bucket.ts'
-import { eventually } from './liveness.ts'
+import { withinBound } from './liveness.ts'
 import { compareReplica, membersOf } from './replicas.ts'
 
 /** Throws a Violation if a check fails. */
@@ -21,7 +21,7 @@ export async function checkFinalState(
 ): Promise<void> {
   const { cluster, history } = run
   await endRetention(run)
-  await eventually(run, () => backgroundWork(run))
+  await withinBound(run, () => backgroundWork(run))
   const contents = new Map<Partition, FetchedRecord[]>()
   for (const partition of run.partitions) {
     const { topic, index, name, trim } = partition
@@ -79,7 +79,7 @@ async function endRetention(run: Run): Promise<void> {
   const { cluster, history } = run
   const expiring = run.partitions.filter(({ topic }) => topic.plan.retentionMs !== undefined)
   if (expiring.length === 0) return
-  await eventually(run, () => expiring.flatMap((partition) => [...overdue(run, partition)]))
+  await withinBound(run, () => expiring.flatMap((partition) => [...overdue(run, partition)]))
   for (const { topic } of expiring)
     await cluster.client.retry(() => setConfig(run, topic, 'retention.ms', '-1'))
   await cluster.sleep(run.plan.sessionMs)

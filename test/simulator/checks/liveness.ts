@@ -4,6 +4,7 @@
 import { sameMembers } from '../../../src/cluster/image.ts'
 import type { PartitionImage, TopicImage } from '../../../src/cluster/image.ts'
 import type { ReplicaStatus } from '../../../src/replication/status.ts'
+import { untilNone } from '../../support/wait.ts'
 import { boot } from '../faults/boot.ts'
 import { Violation } from '../run.ts'
 import type { Run } from '../run.ts'
@@ -14,23 +15,22 @@ const CONVERGE_MS = 90_000
 const POLL_MS = 500
 
 /** Waits until `obstacles` yields nothing. Reports the first obstacle that outlasts the limit. */
-export async function eventually(
+export async function withinBound(
   run: Run,
   obstacles: () => Iterable<string> | Promise<Iterable<string>>,
   limitMs: number = CONVERGE_MS,
 ): Promise<void> {
-  const deadlineMs = run.cluster.nowMs + limitMs
-  for (;;) {
+  const first = async (): Promise<string[]> => {
     const [obstacle] = await obstacles()
-    if (obstacle === undefined) return
-    if (run.cluster.nowMs > deadlineMs) throw new Violation(`INV-80: ${obstacle}`)
-    await run.cluster.sleep(POLL_MS)
+    return obstacle === undefined ? [] : [obstacle]
   }
+  const failure = (obstacle: string): Error => new Violation(`INV-80: ${obstacle}`)
+  await untilNone('convergence', first, { time: run.cluster, limitMs, everyMs: POLL_MS, failure })
 }
 
 /** Waits until all brokers are live and every partition is open and whole where it belongs. */
 export function converge(run: Run, monitor: Monitor): Promise<void> {
-  return eventually(run, function* () {
+  return withinBound(run, function* () {
     yield* divergences(run, (topic, partition) => acceptLoss(run, monitor, topic, partition))
     const { machines } = run.cluster
     const left = machines.filter((one) => !run.lost.has(one))

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api } from '../../broker/requests.ts'
 import { PROMPT } from '../../services/diskless/support.ts'
 import { readBucket } from '../checks/bucket.ts'
-import { eventually } from '../checks/liveness.ts'
+import { withinBound } from '../checks/liveness.ts'
 import { succeeded } from '../client.ts'
 import { alter } from '../directed/support.ts'
 import { pick } from '../plan.ts'
@@ -41,7 +41,7 @@ export async function checkCollection(
     topic.isDeleted ||= ending === 'deleted'
     await ENDINGS[ending](run, topic.name)
   }
-  await eventually(run, () => packs.leftovers())
+  await withinBound(run, () => packs.leftovers())
   for (const [partition, records] of contents)
     if (archived.has(partition.topic.name)) await compareArchive(run, partition, records)
 }
@@ -54,7 +54,7 @@ async function compareArchive(
   const { cluster } = run
   const identity = { topicId: topic.topicId, partition: index }
   const [first, last] = [expected[0]?.offset ?? Infinity, expected.at(-1)?.offset ?? -1]
-  await eventually(run, async () => {
+  await withinBound(run, async () => {
     const read = () => readBucket(cluster, cluster.bucket, identity)
     const { records, end } = await cluster.client.retry(read)
     if (end <= last) return [`${name} is archived only below ${end}`]

@@ -2,7 +2,7 @@
 // random order. The atlas does not hear of it, so no check excuses a loss and no operator acts.
 // The cluster must heal before the next file is damaged.
 import { must } from '../../../src/base/assert.ts'
-import { divergences, eventually } from '../checks/liveness.ts'
+import { divergences, withinBound } from '../checks/liveness.ts'
 import { scrubFindings, unreadableLogs } from '../checks/replicas.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
@@ -77,7 +77,7 @@ export class FileDamage {
       const findings = await scrubFindings(run, must(this.#victim, 'A broker was damaged'))
       return findings.length > 0 ? findings : unreadableLogs(run)
     }
-    await eventually(run, obstacles, HEAL_MS)
+    await withinBound(run, obstacles, HEAL_MS)
     run.note('healed')
     this.#stage = 'idle'
   }

@@ -22,6 +22,7 @@ import type { TopicRef } from '../../broker/requests.ts'
 import { peeking, rowsOfTable } from '../../services/iceberg/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
+import { untilNone } from '../../support/wait.ts'
 import { isRetriable } from '../client.ts'
 import { alter } from '../directed/support.ts'
 import { pick } from '../plan.ts'
@@ -163,12 +164,14 @@ export class Services {
   /** Throws unless the intake and the tables settle. */
   async check(line: Line): Promise<void> {
     const { cluster } = line
-    const settle = async (rule: string, problemsOf: () => Promise<string[]>): Promise<void> => {
-      const untilMs = cluster.nowMs + SETTLED_MS
-      for (let problems; (problems = await problemsOf()).length > 0;) {
-        if (cluster.nowMs > untilMs) throw new Error(`${rule} ${problems.slice(0, 8).join(', ')}`)
-        await cluster.sleep(3000)
-      }
+    const settle = (rule: string, problemsOf: () => Promise<string[]>): Promise<void> => {
+      const failure = (problems: string): Error => new Error(`${rule} ${problems}`)
+      return untilNone(rule, problemsOf, {
+        time: cluster,
+        limitMs: SETTLED_MS,
+        everyMs: 3000,
+        failure,
+      })
     }
     await settle('INV-115: the intake keeps', () =>
       Promise.resolve(this.#bucket.keys(INTAKE_PREFIX)),

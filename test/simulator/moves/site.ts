@@ -10,6 +10,7 @@ import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import type { TopicRef } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { until } from '../../support/wait.ts'
 import { succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
 import { alter } from '../directed/support.ts'
@@ -178,10 +179,12 @@ export class MoveSite {
   }
 
   async #eventually(complaint: () => Promise<string | null> | string | null): Promise<void> {
-    const untilMs = this.cluster.nowMs + PATIENCE_MS
-    for (let text; (text = await complaint()) !== null;) {
-      if (this.cluster.nowMs > untilMs) throw new Violation(`INV-96: ${text}`)
-      await this.cluster.sleep(3000)
-    }
+    const failure = (text: string): Error => new Violation(`INV-96: ${String(JSON.parse(text))}`)
+    await until(complaint, (text) => text === null, {
+      time: this.cluster,
+      limitMs: PATIENCE_MS,
+      everyMs: 3000,
+      failure,
+    })
   }
 }

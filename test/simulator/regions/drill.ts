@@ -11,7 +11,7 @@ import type { Cutover } from '../../../src/services/links/ports/links.ts'
 import { pick } from '../plan.ts'
 import * as restore from '../restore/checks.ts'
 import { readContents, readLogs, type Logs } from '../restore/contents.ts'
-import { readBucket, report, stateProblems, until } from '../restore/drill.ts'
+import { readBucket, report, stateProblems, untilSound } from '../restore/drill.ts'
 import { TOPICS, create } from '../restore/layout.ts'
 import { Pipeline } from '../restore/pipeline.ts'
 import { call, persist } from '../restore/site.ts'
@@ -94,7 +94,7 @@ export class Drill {
     if (site.prng.chance(0.5)) await former.stop()
     let left = taken
     // An open transaction hides the source's later records until its timeout.
-    await until(site, async () => {
+    await untilSound(site, async () => {
       left = await readAll(source)
       return checks.prefixProblems({ source: left, target: taken }, cutover, layout.plain)
     })
@@ -199,10 +199,10 @@ export class Drill {
   async #finish(): Promise<void> {
     const { site } = this.#source
     await this.#pipeline.drain()
-    await until(site, async () => restore.backlog(await readAll(this.#source)))
+    await untilSound(site, async () => restore.backlog(await readAll(this.#source)))
     await this.#pipeline.stop()
     let logs: Logs = new Map()
-    await until(site, async () => {
+    await untilSound(site, async () => {
       const contents = await readContents(site.http)
       const mirrored = await readContents(this.#target.site.http)
       logs = contents.logs
@@ -215,7 +215,9 @@ export class Drill {
       ]
     })
     for (const region of this.#plan.isTiered ? this.#world.regions : []) {
-      await until(site, async () => restore.bucketProblems(logs, await readBucket(region.site)))
+      await untilSound(site, async () =>
+        restore.bucketProblems(logs, await readBucket(region.site)),
+      )
     }
     await watch(this.#target, ({ lagRecords }) => lagRecords === 0)
   }
@@ -235,13 +237,13 @@ export class Drill {
     const backups = hosts.map((host) => host.backUp())
     restart()
     await write('forgotten')
-    await until(site, async () => ((await isMirrored('forgotten')) ? [] : ['The mirror lags']))
+    await untilSound(site, async () => ((await isMirrored('forgotten')) ? [] : ['The mirror lags']))
     const restartAgain = await this.#nemesis.strike(hosts, 'kill')
     for (const putBack of backups) putBack()
     restartAgain()
     await this.#source.adopt?.()
     for (const key of ['other', 'later']) await write(key)
-    await until(site, async () => {
+    await untilSound(site, async () => {
       const { problem: own } = await target.link({ action: 'status' })
       if (own?.kind === 'replaced') await target.link({ action: 'resume', acceptSource: true })
       // The bucket may have brought the record back.

@@ -137,7 +137,7 @@ export async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
   const { site, layout } = shared
   await pipeline.drain()
   const topics = ['orders', 'invoices', 'shipments', 'jobs', 'results'] as const
-  await until(site, async () => checks.backlog(await readLogs(site.http, topics)))
+  await untilSound(site, async () => checks.backlog(await readLogs(site.http, topics)))
   await pipeline.stop()
   await site.sleep(layout.cutAgeMsMax)
   const contents = await persist(site, () => readContents(site.http))
@@ -153,10 +153,13 @@ export async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
 }
 
 const untilArchived = (site: Site, { logs }: Contents): Promise<void> =>
-  until(site, async () => checks.bucketProblems(logs, await readBucket(site)))
+  untilSound(site, async () => checks.bucketProblems(logs, await readBucket(site)))
 
 /** Waits until there is no problem. */
-export const until = (site: Site, problemsOf: () => Promise<Iterable<string>>): Promise<void> =>
+export const untilSound = (
+  site: Site,
+  problemsOf: () => Promise<Iterable<string>>,
+): Promise<void> =>
   persist(site, async () => {
     const [problem] = await problemsOf()
     if (problem === undefined) return

@@ -20,7 +20,7 @@ import {
   link,
   regions,
 } from '../../services/links/regions.ts'
-import { sever, topicIn, until } from '../../services/links/regions.ts'
+import { sever, topicIn, untilStatus } from '../../services/links/regions.ts'
 import type { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { restoreMachine } from '../restored.ts'
@@ -267,7 +267,7 @@ async function reverse(tour: Tour): Promise<boolean> {
     if (/copied anew[^:]*: [\w, ]*_schemas/.test(warnings)) tour.schemas.accept(former)
     count(tour, 'lost source')
   }
-  const { cutover } = await until(former, ({ topics }) =>
+  const { cutover } = await untilStatus(former, ({ topics }) =>
     topics.every(({ state }) => state !== 'frozen'),
   )
   await checkKept(tour, had)

@@ -6,7 +6,7 @@ import { must } from '../../../src/base/assert.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 import type { Event } from '../table.ts'
-import { eventually, type User } from '../user.ts'
+import { patiently, type User } from '../user.ts'
 import { GATEWAY, IDS, type ProcessSite } from './site.ts'
 
 /** The last release. */
@@ -20,7 +20,7 @@ async function roll(site: ProcessSite, user: User, ids: readonly number[]): Prom
   for (const id of ids) {
     await site.stop([id])
     await site.start(id)
-    await eventually(() => user.ok('cluster status'))
+    await patiently(() => user.ok('cluster status'))
   }
 }
 
@@ -97,7 +97,7 @@ export const ON_PROCESSES: Readonly<Record<string, ProcessEvent>> = {
           STRATALOG_URL: `https://${site.address(1, 'http')}`,
         },
       }
-      await eventually(() => user.ok('cluster status'))
+      await patiently(() => user.ok('cluster status'))
     },
   },
 }

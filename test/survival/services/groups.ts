@@ -13,7 +13,7 @@ import { Api } from '../../broker/requests.ts'
 import { Thread } from '../../services/groups/streams/thread.ts'
 import { topologyOf } from '../../services/groups/streams/topologies.ts'
 import type { Service } from '../table.ts'
-import { TIERED, eventually, type User } from '../user.ts'
+import { TIERED, patiently, type User } from '../user.ts'
 
 /** The longest session of a member. */
 export const SESSION_MS = 1_800_000
@@ -184,11 +184,11 @@ function groupRow(name: string, newMember: NewMember, consume: Consume, setting:
     )
     const own = (member = newMember(name, name, `m${Date.now()}`))
     user.clients.set(name, () => leave(user))
-    await eventually(async () => {
+    await patiently(async () => {
       strictEqual(await beat(user, own), 'NONE')
       await user.kafka((client) => consume(client, name, own, offset))
     })
-    await eventually(async () => deepStrictEqual(await offsetOf(user, name), offset + 1))
+    await patiently(async () => deepStrictEqual(await offsetOf(user, name), offset + 1))
   }
   return {
     keeps: 'Offsets, settings and members',

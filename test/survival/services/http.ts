@@ -1,7 +1,7 @@
 // The rows of what only HTTP offers: idempotent writes, the intake and Durable Streams.
 import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import type { Service, View } from '../table.ts'
-import { TIERED, eventually, type Answer, type User } from '../user.ts'
+import { TIERED, patiently, type Answer, type User } from '../user.ts'
 
 /** Whether a repeated request was taken for one. */
 const isDuplicate = ({ text }: Answer): boolean => text.includes('"duplicate":true')
@@ -39,7 +39,7 @@ async function writeOnce(user: User, id: string): Promise<void> {
   for (const [topic, send] of Object.entries(REQUESTS)) {
     strictEqual((await send(user, id)).status, 200)
     ok(isDuplicate(await send(user, id)), `A retry to ${topic} is a duplicate`)
-    await eventually(async () => strictEqual(await countOf(user, topic, id), 1))
+    await patiently(async () => strictEqual(await countOf(user, topic, id), 1))
   }
 }
 
@@ -94,7 +94,7 @@ export function intake(): Service {
   }
   /** Waits for the receipts, and tells what has become of the record and of the put. */
   const fateOf = async (user: User, value: string, receipts: readonly string[]): Promise<View> => {
-    const states = await eventually(async () => {
+    const states = await patiently(async () => {
       const found: unknown[] = []
       for (const receipt of receipts) {
         const { text } = await user.send(`GET /v1/receipts/${receipt}`)

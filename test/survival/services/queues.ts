@@ -2,7 +2,7 @@
 import { deepStrictEqual, strictEqual } from 'node:assert'
 import { Queue, type QueueRecord } from '../../../src/client/client.ts'
 import type { Service } from '../table.ts'
-import { eventually, type User } from '../user.ts'
+import { patiently, type User } from '../user.ts'
 import { offsetOf } from './groups.ts'
 
 const TOPIC = 'mails'
@@ -15,7 +15,7 @@ const queueOf = ({ access }: User): Queue =>
 /** Receives `count` jobs, and settles each as its value says. */
 async function settle(queue: Queue, count: number): Promise<string[]> {
   const jobs: QueueRecord[] = []
-  await eventually(async () => {
+  await patiently(async () => {
     jobs.push(...(await queue.receive({ limit: 100, waitMs: 1000 })))
     strictEqual(jobs.length, count)
   })
@@ -51,7 +51,7 @@ export const queues = (): Service => ({
   async fill(user) {
     await user.log.createTopic(TOPIC, { partitions: 1, settings: { 'storage.mode': 'bucket' } })
     await add(user, ['good', 'bad', 'early', 'good', 'bad'])
-    await eventually(async () => strictEqual((await deadOf(user)).length, 2))
+    await patiently(async () => strictEqual((await deadOf(user)).length, 2))
   },
   async read(user) {
     const queue = queueOf(user)

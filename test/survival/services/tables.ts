@@ -4,7 +4,7 @@ import type { Table } from '../../../src/client/client.ts'
 import { processor } from '../../../src/process/process.ts'
 import { listOf } from '../../edge/support.ts'
 import type { Service } from '../table.ts'
-import { TIERED, eventually, sleep, type User } from '../user.ts'
+import { TIERED, patiently, sleep, type User } from '../user.ts'
 
 const DAY_MS = 86_400_000
 
@@ -77,7 +77,7 @@ async function count(user: User, words: readonly string[]): Promise<void> {
     .count('totals')
     .map(({ key, value }) => `${key} ${value}`)
     .to('counts', { format: 'text' })
-  await eventually(async () => {
+  await patiently(async () => {
     await app.step({ budgetMs: 20_000 })
     deepStrictEqual((await user.values('counts')).sort(), expected.toSorted())
   })

@@ -8,7 +8,7 @@ import { check, isRetriableCode, leaderCode } from '../../../src/manage/client/r
 import { Api, produceBody } from '../../broker/requests.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import type { Service } from '../table.ts'
-import { TIERED, eventually, type User } from '../user.ts'
+import { TIERED, patiently, type User } from '../user.ts'
 import { ask } from './groups.ts'
 
 const TOPICS = ['debits', 'credits']
@@ -75,7 +75,7 @@ export function transactions(): Service {
     open = null
     strictEqual(await end(user, await begin(user, 'aborted'), false), 'NONE')
     const expected = before.map((values) => [...values, ...added, 'committed'])
-    await eventually(async () => deepStrictEqual(await committed(user), expected))
+    await patiently(async () => deepStrictEqual(await committed(user), expected))
   }
   return {
     keeps: 'Commits and aborts as a whole, open transactions, and fences',

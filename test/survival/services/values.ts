@@ -3,7 +3,7 @@ import { deepStrictEqual, ok, strictEqual } from 'node:assert'
 import type { Topic } from '../../../src/client/client.ts'
 import { rowsOfTable } from '../../services/iceberg/support.ts'
 import type { Service } from '../table.ts'
-import { TIERED, eventually, type User } from '../user.ts'
+import { TIERED, patiently, type User } from '../user.ts'
 
 const SUBJECT = 'invoices-value'
 
@@ -61,7 +61,7 @@ export const schemas = (): Service => ({
 
 /** Waits until the topic's table, if it has one, has the records of the log. */
 function rowsOf(user: User): Promise<{ hasTable: boolean; rows: string[] }> {
-  return eventually(async () => {
+  return patiently(async () => {
     const { id, settings } = await user.call<Topic>('GET /v1/topics/sales')
     const rows = (await user.records('sales')).map((one) => `${one.offset} ${one.text()}`).sort()
     if (!('iceberg.enable' in settings)) return { hasTable: false, rows }
@@ -78,7 +78,7 @@ async function sell(user: User): Promise<void> {
   const table = '--config iceberg.enable=true --config iceberg.commit.interval.ms=1000'
   await user.ok(`topic alter sales ${table}`)
   await user.log.produce('sales', [{ value: 'tea' }, { value: 'jam' }], { partition: 0 })
-  await eventually(async () => ok((await rowsOf(user)).hasTable))
+  await patiently(async () => ok((await rowsOf(user)).hasTable))
 }
 
 /** A topic with an Iceberg table, as an engine reads it from the bucket. */

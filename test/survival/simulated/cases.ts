@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts'
 import { Producer, Queue, UnknownOutcomeError } from '../../../src/client/client.ts'
 import { listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { listOf } from '../../edge/support.ts'
-import { TIERED, eventually, sleep, type User } from '../user.ts'
+import { TIERED, patiently, sleep, type User } from '../user.ts'
 import { ARCHIVE_MS, healthy, moveBucket, rebuild } from './events.ts'
 import type { Region, SimSite } from './site.ts'
 
@@ -100,7 +100,7 @@ export const CASES: Readonly<Record<string, (site: SimSite, user: User) => Promi
     const carts = user.log.table('carts')
     await carts.define({ partitions: 1, conflicts: 'siblings' })
     await restore(east, user)
-    await eventually(() => carts.put('ada', 'tea'))
+    await patiently(() => carts.put('ada', 'tea'))
     const headers = { 'stratalog-context': (await carts.get('ada'))?.context ?? '' }
     const put = (value: string): Promise<{ receipt: string }> =>
       user.call('PUT /v1/tables/carts/keys/ada?mode=intake', value, headers)
@@ -110,9 +110,7 @@ export const CASES: Readonly<Record<string, (site: SimSite, user: User) => Promi
     await rebuild(east, user)
     await sleep(20_000)
     for (const { receipt } of [before, await put('milk')])
-      await eventually(async () =>
-        strictEqual((await user.log.receipt(receipt)).state, 'committed'),
-      )
+      await patiently(async () => strictEqual((await user.log.receipt(receipt)).state, 'committed'))
   },
 
   async 'a gateway notices a move, and its 202 follows'({ east }, user) {

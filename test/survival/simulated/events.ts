@@ -6,14 +6,14 @@ import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import type { Machine } from '../../simulator/machine.ts'
 import type { Event, Trial } from '../table.ts'
-import { eventually, sleep, type User } from '../user.ts'
+import { patiently, sleep, type User } from '../user.ts'
 import type { Region, SimSite } from './site.ts'
 
 /** The time in which the bucket gets all records and a moment after them. */
 export const ARCHIVE_MS = 45_000
 
 /** Waits until the cluster has no problem. */
-export const healthy = (user: User): Promise<string> => eventually(() => user.ok('cluster status'))
+export const healthy = (user: User): Promise<string> => patiently(() => user.ok('cluster status'))
 
 const shuffled = ({ cluster }: Region): Machine[] => {
   const first = cluster.prng.below(cluster.machines.length)
@@ -59,7 +59,7 @@ async function link(user: User, region: Region, words: string): Promise<string> 
 
 async function caughtUp(user: User, target: Region): Promise<void> {
   const sinceMs = Date.now() + 1000
-  await eventually(async () => {
+  await patiently(async () => {
     const text = await link(user, target, 'status --json')
     const { cutAgeSeconds } = JSON.parse(text) as LinkStatus
     ok(Date.now() - 1000 * (cutAgeSeconds ?? Infinity) > sinceMs, text)
@@ -146,7 +146,7 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
         await user.ok(`cluster drain ${machine.id} --wait`)
         if (machine.id === 1) await trial.strike()
         await machine.stop()
-        await eventually(() => user.ok(`cluster remove ${machine.id}`))
+        await patiently(() => user.ok(`cluster remove ${machine.id}`))
         await healthy(user)
       }
     },
@@ -220,7 +220,7 @@ export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
       await user.stopClients()
       await east.cluster.startAll()
       await sleep(30_000)
-      await eventually(() => link(user, west, 'reverse --yes'))
+      await patiently(() => link(user, west, 'reverse --yes'))
       await caughtUp(user, east)
       await link(user, east, 'promote --yes')
       await link(user, east, 'reverse --yes')

@@ -2,7 +2,7 @@
 // a failure may pass. Any other error ends the lane.
 import { setTimeout as pause } from 'node:timers/promises'
 import { isRetriable } from '../../../../src/client/error.ts'
-import { until } from '../../cluster/brokers.ts'
+import { untilNone } from '../../../support/wait.ts'
 import type { Site } from '../site.ts'
 import { Jobs, Tally } from './tally.ts'
 
@@ -87,7 +87,8 @@ export class Load {
   async hold(isHeld: boolean): Promise<void> {
     this.isHeld = isHeld
     this.onHold(isHeld)
-    if (isHeld) await until('the writers to stop', () => Array<string>(this.writers).fill('one'))
+    if (isHeld)
+      await untilNone('the writers to stop', () => Array<string>(this.writers).fill('one'))
   }
 
   /** Waits until every stream has grown. */
@@ -96,7 +97,7 @@ export class Load {
     const before = [...acknowledged]
     const still = (): string[] =>
       before.flatMap(([stream, count]) => (acknowledged.get(stream) === count ? [stream] : []))
-    await until('new acknowledgements', still)
+    await untilNone('new acknowledgements', still)
   }
 
   /** Waits until all readers and workers have what is acknowledged now. */
@@ -107,6 +108,6 @@ export class Load {
       ...this.tally.behind(counts),
       ...(this.jobs.done < jobs ? [`job ${this.jobs.done} is not done`] : []),
     ]
-    await until('the readers', behind, CATCH_UP_MS)
+    await untilNone('the readers', behind, { limitMs: CATCH_UP_MS })
   }
 }

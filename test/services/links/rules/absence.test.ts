@@ -5,7 +5,7 @@ import type { SimCluster } from '../../../simulator/cluster.ts'
 import { encodeBatch } from '../../../simulator/records.ts'
 import { SMALL, commit, configure, offsetOf, produce, remove, settingOf } from '../actions.ts'
 import { accept, act, brokerOf, caughtUp, committed, end, link, regions } from '../regions.ts'
-import { sever, stopped, treatAs, until } from '../regions.ts'
+import { sever, stopped, treatAs, untilStatus } from '../regions.ts'
 import { backUp } from './support.ts'
 
 const KINDS = ['stratalog', 'kafka'] as const
@@ -59,7 +59,7 @@ test('A source from a snapshot moves no group, setting or record, and the real o
     const setForth = backUp(east)
     await setBack()
     await produce(east, 'ledger', ['other history'])
-    await until(west, ({ problem }) => problem?.kind === 'replaced')
+    await untilStatus(west, ({ problem }) => problem?.kind === 'replaced')
     await west.sleep(10_000)
     expect(await offsetOf(west, 'billing', 'orders')).toBe(2)
     expect(settingOf(west, 'ledger', 'retention.ms')).toBe('-1')
@@ -131,7 +131,7 @@ test('A second link says that its source has handed the topics over', () =>
     await mirror(east, west, 'stratalog')
     await link(north, east)
     await end(west, 'promote')
-    const { problem } = await until(north, (status) => status.problem !== null)
+    const { problem } = await untilStatus(north, (status) => status.problem !== null)
     expect(problem).toMatchObject({ kind: 'moved' })
     expect(problem?.cause).toContain(brokerOf(west).member.image().clusterId)
   }))

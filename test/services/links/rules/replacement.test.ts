@@ -4,7 +4,7 @@ import type { SimCluster } from '../../../simulator/cluster.ts'
 import { encodeBatch } from '../../../simulator/records.ts'
 import { COMPACTED, SMALL, produce, remove, trim } from '../actions.ts'
 import { act, addressesOf, caughtUp, committed, end, link, regions, reverse } from '../regions.ts'
-import { brokerOf, sever, stopped, topicIn, until } from '../regions.ts'
+import { brokerOf, sever, stopped, topicIn, untilStatus } from '../regions.ts'
 
 const put = (cluster: SimCluster, key: string, value: string | null): Promise<number> => {
   const record = { key, value: value ?? '', isTombstone: value === null }
@@ -36,7 +36,7 @@ test.each([1, 3])('A stray write costs a table no new copy (%i brokers)', (broke
     const { topicId } = topicIn(east, 'state')
     await put(east, 'a', 'stray')
     await act(east, 'reverse', { options: { from: addressesOf(west) } })
-    await until(east, ({ topics }) => topics[0]?.state === 'mirror')
+    await untilStatus(east, ({ topics }) => topics[0]?.state === 'mirror')
     sever(east, west)
     await end(east, 'failover')
     expect(topicIn(east, 'state').topicId).toBe(topicId)

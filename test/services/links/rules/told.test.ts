@@ -5,7 +5,7 @@ import { apiOf, avro } from '../../schemas/registry/support.ts'
 import { COMPACTED, SMALL, configure, produce, producerOf, settingOf } from '../actions.ts'
 import { remove, transact } from '../actions.ts'
 import { act, brokerOf, caughtUp, end, link, regions, reverse, sever } from '../regions.ts'
-import { addressesOf, topicIn, treatAs, until } from '../regions.ts'
+import { addressesOf, topicIn, treatAs, untilStatus } from '../regions.ts'
 import { GUARDED, aclsOf, backUp, grant, revoke } from './support.ts'
 
 const UNSEEN = /while the link was away.*: state$/
@@ -30,7 +30,7 @@ test.for(['setting', 'right'])(
       const state = (): unknown => [aclsOf(west), settingOf(west, 'orders', 'retention.ms')]
       const before = state()
       await setBack()
-      await until(west, ({ problem }) => problem?.kind === 'replaced')
+      await untilStatus(west, ({ problem }) => problem?.kind === 'replaced')
       await west.sleep(6000)
       expect(state()).toEqual(before)
     }),
@@ -84,9 +84,9 @@ test('A link tells of holes that Kafka has made under settings that it could not
     await overwrite(east)
     await east.sleep(30_000)
     east.heal()
-    await until(west, ({ notes }) => UNSEEN.test(notes.join()))
+    await untilStatus(west, ({ notes }) => UNSEEN.test(notes.join()))
     await remove(west, 'state')
-    await until(west, ({ notes }) => notes.length === 0)
+    await untilStatus(west, ({ notes }) => notes.length === 0)
   }))
 
 test('A failover tells that transactions lack their records in topics that are left out', () =>

@@ -16,7 +16,7 @@ import {
   request,
   sever,
   stopped,
-  until,
+  untilStatus,
 } from '../regions.ts'
 import { MODES, create, erase, merged, offer, tableIn, valuesIn } from './stage.ts'
 
@@ -149,7 +149,10 @@ test('A shared table reports its lag, keeps to the bandwidth, and waits at a lar
     await act(west, 'pause')
     await act(west, 'alter', { options: { bytesPerSecond: 20_000 } })
     for (let at = 0; at < 20; at++) await table.put(`k${at}`, 'x'.repeat(10_000))
-    await until(west, ({ lagRecords, lagSeconds }) => lagRecords === 20 && (lagSeconds ?? 0) > 3)
+    await untilStatus(
+      west,
+      ({ lagRecords, lagSeconds }) => lagRecords === 20 && (lagSeconds ?? 0) > 3,
+    )
     const startMs = west.nowMs
     await act(west, 'resume')
     await merged(west)

@@ -3,7 +3,8 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Api } from '../../../broker/authorization/secured.ts'
-import { Lab, until } from '../../../broker/harness.ts'
+import { Lab } from '../../../broker/harness.ts'
+import { until } from '../../../support/wait.ts'
 
 test('a scrub finds a changed term in the file of an index, and rebuilds it', async () => {
   const lab = await Lab.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')

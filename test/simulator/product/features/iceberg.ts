@@ -8,7 +8,7 @@ import { peeking, rowsOfFile, rowsOfTable, type Row } from '../../../services/ic
 import type { SimBucket } from '../../../sim/object-store.ts'
 import { alter } from '../../directed/support.ts'
 import { pick, sample } from '../../plan.ts'
-import { report, until } from '../../restore/drill.ts'
+import { report, untilSound } from '../../restore/drill.ts'
 import type { Feature, Topic, World } from '../world.ts'
 
 /** Reads a table as an engine does, which finds a file's columns by their ids. */
@@ -67,7 +67,7 @@ export async function iceberg(world: World): Promise<Feature> {
     const stream = streamOf(topicId)
     const places = (await world.read(topic.name)).map((one) => `${one.partition}/${one.offset}`)
     let rows: Row[] = []
-    await until(site, async () => {
+    await untilSound(site, async () => {
       const [letter] = await rowsOfTable(store, topicId, 'dead_letters')
       if (letter !== undefined) report([`Dead letter: ${String(letter['reason'])}`], topic.name)
       rows = await rowsOf(cluster.bucket, topicId)

@@ -1,7 +1,7 @@
 // Producers of HTTP, through a gateway that falls back on the intake. A 200 or 202 puts the record
 // into the log exactly once, and the brokers reject nothing that the gateway has accepted.
 import { pick } from '../../plan.ts'
-import { report, until } from '../../restore/drill.ts'
+import { report, untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Write } from '../book.ts'
 import { GATEWAY, safeMsOf, type Feature, type World } from '../world.ts'
@@ -14,7 +14,7 @@ const FUTURE_MS = 7_200_000
 /** Waits until the brokers have drained the intake. Throws if they have rejected a write. */
 export async function drained({ site, cluster }: World): Promise<void> {
   const { bucket } = cluster
-  await until(site, () => Promise.resolve(bucket.keys('intake/').map((key) => `${key} waits`)))
+  await untilSound(site, () => Promise.resolve(bucket.keys('intake/').map((key) => `${key} waits`)))
   const rejected = bucket.keys('rejected/').map((key) => `Rejected write: ${key}`)
   report(rejected, JSON.stringify(cluster.logged('intake request rejected')[0]))
 }

@@ -4,7 +4,7 @@ import { alter } from '../../directed/support.ts'
 import { pick, sample } from '../../plan.ts'
 import { bucketProblems } from '../../restore/checks.ts'
 import { readLogs } from '../../restore/contents.ts'
-import { until } from '../../restore/drill.ts'
+import { untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Feature, World } from '../world.ts'
 
@@ -55,7 +55,7 @@ export function settings(world: World): Feature {
   }
   return {
     steps: [() => cluster.sleep(prng.below(2000)).then(prng.chance(0.7) ? change : move)],
-    check: () => until(site, () => Promise.resolve(problems())),
+    check: () => untilSound(site, () => Promise.resolve(problems())),
     restored() {
       for (const values of wanted.values()) values.clear()
     },
@@ -70,13 +70,13 @@ export function tiering(world: World): Feature {
     for (const name of names) {
       const logs = new Map([[name, await world.read(name)]])
       const readBucket = () => site.withBucket((http) => readLogs(http, [name]))
-      await until(site, async () => bucketProblems(logs, await readBucket()))
+      await untilSound(site, async () => bucketProblems(logs, await readBucket()))
       world.count('checked archived records', logs.get(name)?.length)
       const { topicId } = world.ref(name)
       const starts = cluster.running.map(({ broker }) => broker.partitions?.get(topicId, 0))
       if (starts.some((one) => (one?.log.localStart ?? 0) > 0)) world.count('evicted segment')
     }
-    if (packs !== null) await until(site, () => Promise.resolve(packs.leftovers().values()))
+    if (packs !== null) await untilSound(site, () => Promise.resolve(packs.leftovers().values()))
   }
   return { check }
 }

@@ -1,5 +1,5 @@
 // Puts the transactional clients into a simulated run.
-import { eventually } from '../../checks/liveness.ts'
+import { withinBound } from '../../checks/liveness.ts'
 import type { Run } from '../../run.ts'
 import { blindClient } from '../route.ts'
 import { trackInternalTopic } from '../topics.ts'
@@ -11,7 +11,7 @@ import { TransactionWorkload } from './workload.ts'
 export async function addTransactions(run: Run): Promise<TransactionWorkload> {
   const workload = new TransactionWorkload(stageOf(run))
   workload.start(run.plan.applications)
-  await eventually(run, () =>
+  await withinBound(run, () =>
     'offset in a transaction' in run.counts ? [] : ['no transaction runs'],
   )
   for (const name of ['__consumer_offsets', '__transaction_state']) trackInternalTopic(run, name)
