@@ -1,19 +1,16 @@
 // The warnings about internal connections. Brokers redial several times a second, and strangers can
 // connect at any rate, so each warning is logged at most once a minute.
+import { LogLimiter } from '../flow/log-limiter.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 
-const PERIOD_MS = 60_000
-/** The maximum number of different warnings in a period. Further ones are dropped. */
-const WARNINGS_MAX = 128
 const SKEW_MS_MAX = 60_000
 
 /** Logs rate-limited warnings. */
 export class PeerLog {
   readonly #telemetry: Telemetry
   readonly #clock: Clock
-  readonly #logged = new Set<string>()
-  #periodEndMs = -Infinity
+  readonly #limiter = new LogLimiter({ linesMax: 128 })
 
   constructor(telemetry: Telemetry, clock: Clock) {
     this.#telemetry = telemetry
@@ -55,13 +52,6 @@ export class PeerLog {
   }
 
   #isDue(key: string): boolean {
-    const nowMs = this.#clock.monotonicMs()
-    if (nowMs >= this.#periodEndMs) {
-      this.#logged.clear()
-      this.#periodEndMs = nowMs + PERIOD_MS
-    }
-    if (this.#logged.has(key) || this.#logged.size >= WARNINGS_MAX) return false
-    this.#logged.add(key)
-    return true
+    return this.#limiter.admits(this.#clock.monotonicMs(), key)
   }
 }

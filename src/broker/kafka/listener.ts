@@ -4,10 +4,11 @@
 // At either limit, connections that have not completed SASL are evicted first.
 import { must } from '../../base/assert.ts'
 import { FairSet } from '../../base/collections/fair-set.ts'
-import { OperatingError } from '../../base/errors.ts'
+import { OperatingError, UnservedError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Address, Connection, ConnectionHandler, Listener } from '../../ports/network.ts'
 import { REFUSED } from '../../ports/network.ts'
@@ -19,10 +20,8 @@ import type { ConnectionHost, ListenerPolicy, Rejection, RequestSource } from '.
 import { KafkaConnection } from './connection.ts'
 import { fetchApi } from './fetch/fetch-path.ts'
 import { produceApi } from './produce-path.ts'
-import { UnservedLog } from './unserved-log.ts'
 
 const SWEEP_MS = 1000
-const EVASION_LOG_MS = 60_000
 /** Time allowed for sending the last responses at shutdown. */
 const DRAIN_MS = 2000
 
@@ -62,7 +61,8 @@ export class KafkaListener implements ConnectionHost {
   readonly latency: ConnectionHost['latency']
   readonly dispatch: ConnectionHost['dispatch']
   coarseNowMs: number
-  readonly #unserved = new UnservedLog()
+  /** Each unsupported API version is logged once. */
+  readonly #unserved = new LogLimiter({ windowMs: Infinity, linesMax: 100 })
   readonly #telemetry: Telemetry
   readonly #acceptLimits: ListenerLimits
   readonly #connections = new Map<number, KafkaConnection>()
@@ -77,7 +77,7 @@ export class KafkaListener implements ConnectionHost {
   readonly #awaitingSasl = new FairSet<KafkaConnection>()
   readonly #awaitingOverTls = new FairSet<KafkaConnection>()
   #nextId = 1
-  #evasionLoggedMs = -Infinity
+  readonly #evasions = new LogLimiter()
   #cancelSweep: Cancel = () => undefined
   #closing = false
   readonly #failures: { value: number }
@@ -257,15 +257,18 @@ export class KafkaListener implements ConnectionHost {
   }
 
   evadedQuota({ principal, host }: Identity): void {
-    if (this.coarseNowMs < this.#evasionLoggedMs + EVASION_LOG_MS) return
-    this.#evasionLoggedMs = this.coarseNowMs
+    if (!this.#evasions.admits(this.coarseNowMs)) return
     const advice = 'set a connection_creation_rate for its address, or revoke it'
     this.#telemetry.log('warn', 'a client evades its quota', { principal, host, advice })
   }
 
   failed(connection: { readonly peer: string }, error: unknown, expected: boolean): void {
     this.#failures.value++
-    this.#unserved.note(this.#telemetry, connection.peer, error)
+    const api = error instanceof UnservedError && `${error.apiKey}/${error.apiVersion}`
+    if (api && this.#unserved.admits(this.coarseNowMs, api)) {
+      const fields = { peer: connection.peer, reason: error.message }
+      this.#telemetry.log('warn', 'closed a connection: unsupported request', fields)
+    }
     const closed = error instanceof OperatingError && error.kind === 'closed'
     this.#telemetry.log(expected || closed ? 'debug' : 'error', 'connection failed', {
       peer: connection.peer,

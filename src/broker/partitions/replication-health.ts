@@ -1,11 +1,11 @@
 // Reports the state of this broker's replicas as gauges, and logs a full disk, blocked writes and
 // stalled replication. One log line covers all such partitions, because they usually share a cause.
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Stall } from '../../replication/host.ts'
 import type { Replica } from '../../replication/replica.ts'
 
 const CHECK_MS = 2000
-const REPEAT_MS = 60_000
 
 const isUnderReplicated = ({ monitor, placement }: Replica): boolean =>
   monitor !== null && !placement.replicas.every((id) => monitor.hasCaughtUp(id))
@@ -16,10 +16,11 @@ export class ReplicationHealth {
   readonly #ticking: Iterable<Replica>
   #nextCheckMs = 0
   #wasDiskFull = false
-  #loggedMs: number | null = null
+  #wasBlocked = false
+  readonly #blockedLines = new LogLimiter()
   /** The number of stalls since the last log line, and the latest of them. */
   #stalls: { readonly count: number; readonly latest: Stall } | null = null
-  #stallsLoggedMs = -Infinity
+  readonly #stallLines = new LogLimiter()
 
   /** `ticking` has the replicas that are not idle. Only they can be blocked. */
   constructor(telemetry: Telemetry, replicas: Iterable<Replica>, ticking: Iterable<Replica>) {
@@ -72,11 +73,10 @@ export class ReplicationHealth {
   }
 
   #logStalls(nowMs: number): void {
-    if (this.#stalls === null || nowMs - this.#stallsLoggedMs < REPEAT_MS) return
+    if (this.#stalls === null || !this.#stallLines.admits(nowMs)) return
     const { count, latest } = this.#stalls
     const { topicId, index: partition, broker, awaits } = latest
     this.#stalls = null
-    this.#stallsLoggedMs = nowMs
     this.#telemetry.log('warn', 'replication has stalled and starts again', {
       count,
       topicId,
@@ -91,10 +91,11 @@ export class ReplicationHealth {
     const blocked = [...this.#ticking].filter(({ blockage }) => blockage !== null)
     const [first] = blocked
     if (first === undefined) {
-      if (this.#loggedMs !== null) this.#telemetry.log('info', 'partitions accept writes again')
-      this.#loggedMs = null
-    } else if (this.#loggedMs === null || nowMs - this.#loggedMs >= REPEAT_MS) {
-      this.#loggedMs = nowMs
+      if (this.#wasBlocked) this.#telemetry.log('info', 'partitions accept writes again')
+      this.#wasBlocked = false
+      this.#blockedLines.reset()
+    } else if (this.#blockedLines.admits(nowMs)) {
+      this.#wasBlocked = true
       const { topicId, index: partition } = first.identity
       this.#telemetry.log('warn', 'partitions cannot accept writes', {
         count: blocked.length,

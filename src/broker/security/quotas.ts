@@ -4,6 +4,7 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { scopedConfigs } from '../../cluster/scopes.ts'
 import { quotaBurstMs } from '../../config/security/quotas.ts'
 import type { SettingReader } from '../../config/security/table.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import { canonicalHost } from '../../security/acl/hosts.ts'
 import { ClientQuotas } from '../../security/quota/client-quotas.ts'
 import { ConnectionRates } from '../../security/quota/connection-rates.ts'
@@ -37,7 +38,7 @@ export function brokerQuotas(
     fetch: metricsOf('fetch'),
     request: metricsOf('request'),
   }
-  let loggedMs = -Infinity
+  const limiter = new LogLimiter({ windowMs: LOG_INTERVAL_MS })
   const quotas = new ClientQuotas({
     clock,
     burstMs: quotaBurstMs(read),
@@ -45,8 +46,7 @@ export function brokerQuotas(
     onThrottle: (kind, throttleMs, user, clientId) => {
       metrics[kind].requests.value++
       metrics[kind].seconds.value += throttleMs / 1000
-      if (clock.monotonicMs() - loggedMs < LOG_INTERVAL_MS) return
-      loggedMs = clock.monotonicMs()
+      if (!limiter.admits(clock.monotonicMs())) return
       telemetry.log('info', 'client is throttled', {
         user: user.slice(0, LOGGED_NAME_LENGTH_MAX),
         clientId: clientId.slice(0, LOGGED_NAME_LENGTH_MAX),
@@ -81,13 +81,12 @@ export function connectionQuotas(
     'stratalog_quota_connections_refused_total',
     'Connections closed because their address exceeded its quota.',
   )
-  let loggedMs = -Infinity
+  const limiter = new LogLimiter({ windowMs: LOG_INTERVAL_MS })
   return (host) => {
     const address = canonicalHost(host)
     if (rates.admits(address)) return true
     refusals.value++
-    if (clock.monotonicMs() - loggedMs < LOG_INTERVAL_MS) return false
-    loggedMs = clock.monotonicMs()
+    if (!limiter.admits(clock.monotonicMs())) return false
     telemetry.log('info', 'client is throttled', { address, quota: CONNECTION_RATE })
     return false
   }

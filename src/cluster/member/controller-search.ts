@@ -3,6 +3,7 @@
 // takes long, the log tells the operator what to do.
 import { OperatingError, asError } from '../../base/errors.ts'
 import { HEARTBEAT_TICKS, SESSION_TICKS } from '../metadata-node.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'
 import type { Discovery, LogState } from './discovery.ts'
@@ -20,7 +21,7 @@ export class ControllerSearch {
   readonly #quorum: Quorum
   readonly #discovery: Discovery
   #ticks = 0
-  #remindMs = 0
+  readonly #reminders = new LogLimiter({ windowMs: REMIND_MS })
   #isGreeting = false
   #reasons: readonly string[] = []
 
@@ -36,7 +37,7 @@ export class ControllerSearch {
     const { driver, leaderId } = this.#quorum
     if (isCaughtUp && leaderId !== -1) {
       this.#ticks = 0
-      this.#remindMs = 0
+      this.#reminders.reset()
       return
     }
     const { lastIndex } = driver.position
@@ -51,8 +52,7 @@ export class ControllerSearch {
     this.#ticks += 1
     if (isDue && !this.#isGreeting && (isOverdue || !isCaughtUp))
       this.#context.background(this.#greet(log))
-    if (!isOverdue || clock.monotonicMs() < this.#remindMs) return
-    this.#remindMs = clock.monotonicMs() + REMIND_MS
+    if (!isOverdue || !this.#reminders.admits(clock.monotonicMs())) return
     if (driver.isStalled) {
       telemetry.log('error', 'cannot write the metadata log', {
         advice: 'check the disk: it is full or hangs',

@@ -1,5 +1,6 @@
 // Logs refused operations with the command that would allow them. Clients retry and choose the
 // resource names, so each denial is logged once a minute and the total is capped.
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Identity } from '../identity.ts'
@@ -8,10 +9,9 @@ import { Operation, PatternType, ResourceType, WILDCARD, WILDCARD_PRINCIPAL } fr
 import type { Authorizer } from './authorizer.ts'
 import { aclText, nameOf, resourceText } from './names.ts'
 
-const WINDOW_MS = 60_000
-/** Maximum lines per window. */
+/** Maximum lines per minute. */
 export const DENIAL_LINES_MAX = 100
-/** Maximum lines per principal and window, so that one client cannot hide the others. */
+/** Maximum lines per principal and minute, so that one client cannot hide the others. */
 export const PRINCIPAL_LINES_MAX = 10
 const NAME_LENGTH_MAX = 255
 
@@ -78,22 +78,22 @@ export interface DenialLogDeps {
 /** A rate-limited log of denials. */
 export class DenialLog {
   readonly #deps: DenialLogDeps
-  /** The denials logged in this window, by principal. */
-  readonly #logged = new Map<string, Set<string>>()
-  #lines = 0
-  #windowEndMs = -Infinity
+  readonly #limiter = new LogLimiter({
+    linesMax: DENIAL_LINES_MAX,
+    senderLinesMax: PRINCIPAL_LINES_MAX,
+  })
 
   constructor(deps: DenialLogDeps) {
     this.#deps = deps
   }
 
   note(identity: Identity, action: string, attempt: Attempt): void {
-    const { authorizer, telemetry } = this.#deps
+    const { authorizer, clock, telemetry } = this.#deps
     const { principal, host } = identity
     const { resourceType, name } = attempt
     const operation = nameOf(Operation, attempt.operation)
     const resource = resourceText(resourceType, shortened(name))
-    if (!this.#admits(principal, `${operation} ${resource}`)) return
+    if (!this.#limiter.admits(clock.monotonicMs(), `${operation} ${resource}`, principal)) return
     const deny = authorizer.denyingAcl(identity, attempt.operation, resourceType, name)
     const fix =
       deny === null
@@ -101,20 +101,5 @@ export class DenialLog {
         : `a grant cannot override the ACL "${aclText(deny)}"; ` +
           `remove it with ${deleteCommand(deny)}`
     telemetry.log('warn', 'access denied', { principal, host, action, operation, resource, fix })
-  }
-
-  #admits(principal: string, key: string): boolean {
-    const nowMs = this.#deps.clock.monotonicMs()
-    if (nowMs >= this.#windowEndMs) {
-      this.#windowEndMs = nowMs + WINDOW_MS
-      this.#logged.clear()
-      this.#lines = 0
-    }
-    if (this.#lines >= DENIAL_LINES_MAX) return false
-    const keys = this.#logged.get(principal) ?? new Set<string>()
-    if (keys.has(key) || keys.size >= PRINCIPAL_LINES_MAX) return false
-    this.#logged.set(principal, keys.add(key))
-    this.#lines++
-    return true
   }
 }

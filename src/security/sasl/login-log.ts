@@ -1,5 +1,6 @@
 // Reports authentication attempts as metrics, audit events and log lines. Unauthenticated clients
 // control the number of failures, so each distinct one is logged once a minute, up to a limit.
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../audit/audit-event.ts'
@@ -7,8 +8,6 @@ import type { Identity } from '../identity.ts'
 import { anonymousIdentity } from '../identity.ts'
 import type { Origin, Rejected } from './authenticator.ts'
 
-const WINDOW_MS = 60_000
-const LINES_PER_WINDOW_MAX = 60
 const ACTION = 'Authenticate'
 
 /** The dependencies of a LoginLog. */
@@ -21,8 +20,7 @@ export interface LoginLogDeps {
 /** Records the attempts on all listeners. */
 export class LoginLog {
   readonly #deps: LoginLogDeps
-  readonly #logged = new Set<string>()
-  #windowStartMs = -Infinity
+  readonly #limiter = new LogLimiter({ linesMax: 60 })
 
   constructor(deps: LoginLogDeps) {
     this.#deps = deps
@@ -45,14 +43,9 @@ export class LoginLog {
       outcome: 'refused',
       detail: reason,
     })
-    if (clock.monotonicMs() - this.#windowStartMs >= WINDOW_MS) {
-      this.#windowStartMs = clock.monotonicMs()
-      this.#logged.clear()
-    }
     const fields = { listener: from.listener, host: from.host, mechanism, principal }
     const key = JSON.stringify([fields, reason.replace(/\d+/g, '')])
-    if (this.#logged.has(key) || this.#logged.size >= LINES_PER_WINDOW_MAX) return
-    this.#logged.add(key)
+    if (!this.#limiter.admits(clock.monotonicMs(), key)) return
     telemetry.log('warn', 'authentication failed', { ...fields, reason })
   }
 

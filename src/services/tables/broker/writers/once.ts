@@ -8,6 +8,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
+import { LogLimiter } from '../../../../flow/log-limiter.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
 import type { StoredWrite } from '../../core/conflicts/stored-write.ts'
 import { checkChanges, decide, isBlind } from '../../core/decide.ts'
@@ -28,8 +29,6 @@ const OWN_FAULTS = [
   ErrorCode.POLICY_VIOLATION,
 ]
 
-const WARNING_INTERVAL_MS = 60_000
-
 interface OnceRequest {
   readonly change: fields.WireChange
   readonly producerId: number
@@ -44,8 +43,7 @@ export class OnceWrites {
   readonly #write: Invoke<OnceRequest, Appended>
 
   readonly #deps: TablesDeps
-  /** The monotonic time of the last warning, by table. */
-  readonly #warnedMs = new WeakMap<Table, number>()
+  readonly #warnings = new LogLimiter({ linesMax: Infinity })
 
   constructor(deps: TablesDeps, router: TableRouter) {
     this.#deps = deps
@@ -111,10 +109,7 @@ export class OnceWrites {
   }
 
   #mayWarn(table: Table): boolean {
-    const nowMs = this.#deps.ports.clock.monotonicMs()
-    if (nowMs - (this.#warnedMs.get(table) ?? -Infinity) < WARNING_INTERVAL_MS) return false
-    this.#warnedMs.set(table, nowMs)
-    return true
+    return this.#warnings.admits(this.#deps.ports.clock.monotonicMs(), table.id)
   }
 
   #send(table: Table, call: Partial<TableCall>, write: StoredWrite): Promise<Appended> {
