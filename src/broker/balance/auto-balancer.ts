@@ -12,8 +12,8 @@ import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { sameMembers } from '../../cluster/image.ts'
 import { isMoving } from '../../cluster/placement/balance.ts'
+import { Loop } from '../../flow/loop.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
-import type { Cancel } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { Service } from '../assembly/services.ts'
 import type { HealthProbes } from '../health/probes.ts'
@@ -59,12 +59,23 @@ export class AutoBalancer implements Service {
   #round: ReadonlySet<string> = new Set()
   /** When each partition in its cooldown was last seen moving. */
   readonly #movedMs = new Map<string, number>()
-  #cancel: Cancel | null = null
-  #isChecking = false
-  #isClosed = false
+  readonly #loop: Loop
 
   constructor(deps: AutoBalancerDeps) {
+    const { clock, supervisor } = deps
     this.#deps = deps
+    this.#loop = new Loop(
+      { clock, background: (name, work) => supervisor.watch(name, work) },
+      {
+        name: 'balance',
+        round: () => this.#check(),
+        pauseMs: () => this.#pauseMs(),
+        onFailure: (error) => {
+          if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+          this.#enter('unhealthy')
+        },
+      },
+    )
   }
 
   start(): void {
@@ -75,45 +86,27 @@ export class AutoBalancer implements Service {
       () => STATES.map((state) => [{ state }, Number(state === this.#state)]),
     )
     for (const kind of ['leader', 'replica'] as const) this.#counter(kind)
-    this.#schedule()
+    this.#loop.start()
   }
 
   onMetadata({ brokerConfigs }: ImageDelta): void {
-    if (brokerConfigs) this.#schedule()
+    if (brokerConfigs) this.#loop.start()
   }
 
   leave(): void {
-    this.#isClosed = true
-    this.#cancel?.()
+    this.#loop.stop()
   }
 
   get #isActive(): boolean {
     const { member, settings } = this.#deps
-    return !this.#isClosed && settings.broker.balancesLoad && member.isController
+    return !this.#loop.isClosed && settings.broker.balancesLoad && member.isController
   }
 
-  #schedule(): void {
-    const { settings, clock, supervisor } = this.#deps
-    const { balancesLoad, balanceIntervalMs } = settings.broker
-    if (this.#isChecking || this.#isClosed) return
-    this.#cancel?.()
-    if (!balancesLoad) return this.#enter(null)
-    this.#cancel = clock.after(balanceIntervalMs / CHECKS_PER_INTERVAL, () =>
-      supervisor.watch('balance', this.#runCheck()),
-    )
-  }
-
-  async #runCheck(): Promise<void> {
-    this.#isChecking = true
-    try {
-      await this.#check()
-    } catch (error) {
-      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-      this.#enter('unhealthy')
-    } finally {
-      this.#isChecking = false
-      this.#schedule()
-    }
+  /** Also drops the state once the setting is off. */
+  #pauseMs(): number {
+    const { balancesLoad, balanceIntervalMs } = this.#deps.settings.broker
+    if (!balancesLoad) this.#enter(null)
+    return balancesLoad ? balanceIntervalMs / CHECKS_PER_INTERVAL : Infinity
   }
 
   async #check(): Promise<void> {

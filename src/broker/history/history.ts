@@ -17,7 +17,8 @@ import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { decodeSnapshot } from '../../cluster/snapshot.ts'
 import { sleep } from '../../flow/backoff.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectToken } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -87,9 +88,7 @@ export class History {
   #damaged: string | null = null
   #isAdmitted = false
   #isExpected = false
-  #isClosed = false
-  /** Null while a poll runs. */
-  #cancel: Cancel | null = () => undefined
+  readonly #loop: Loop
 
   /** Call it before the broker registers. */
   constructor(deps: HistoryDeps, bucket: ClaimedStore) {
@@ -98,6 +97,11 @@ export class History {
     this.#fresh = new FreshImage(deps.member, deps.clock)
     this.#inherited = metadata.allLinksIn(deps.member.image())
     this.#stored = hasPeers(deps.member) ? null : deps.member.image()
+    this.#loop = new Loop(deps, {
+      name: 'renew the history mark',
+      round: () => this.#poll(RENEWAL_MS),
+      pauseMs: () => (this.#isExpected ? 0 : POLL_MS),
+    })
   }
 
   /** Whether the cluster has ever claimed the bucket. If not, it may belong to another. */
@@ -130,7 +134,7 @@ export class History {
   async admit(): Promise<void> {
     const { clock, member, wasClean } = this.#deps
     let dueMs = Infinity
-    for (let step = 0; step < STEPS_MAX && !this.#isClosed; step++) {
+    for (let step = 0; step < STEPS_MAX && !this.#loop.isClosed; step++) {
       const readMs = clock.monotonicMs()
       const found = await this.check()
       const { mark } = found
@@ -154,7 +158,7 @@ export class History {
       }
     }
     const text = `Cannot claim ${this.#bucket.store.traits.url} yet: its mark keeps changing`
-    throw new OperatingError(this.#isClosed ? 'closed' : 'retry', text)
+    throw new OperatingError(this.#loop.isClosed ? 'closed' : 'retry', text)
   }
 
   /** A partition notices that the copy lacks its packs only when it reads them. */
@@ -189,27 +193,16 @@ export class History {
       this.#bucket.release(isAhead ? this.#aheadError() : null)
     if (brokers.every((id) => image.broker(id)?.epoch === before.broker(id)?.epoch)) return
     this.#isExpected = this.#bucket.claimed && this.#deps.member.isController
-    if (this.#isExpected) this.start(0)
+    if (this.#isExpected) this.#loop.start(0)
   }
 
-  start(delayMs: number = POLL_MS): void {
-    const { clock, background } = this.#deps
-    if (this.#isClosed || this.#cancel === null) return
-    this.#cancel()
-    this.#cancel = clock.after(delayMs, () => {
-      this.#cancel = null
-      const poll = this.#poll(RENEWAL_MS).finally(() => {
-        this.#cancel = () => undefined
-        this.start(this.#isExpected ? 0 : POLL_MS)
-      })
-      background('renew the history mark', poll)
-    })
+  start(): void {
+    this.#loop.start(POLL_MS)
   }
 
   /** Stops polling. With `isClean`, it first marks the last writes. */
   async close(isClean: boolean): Promise<void> {
-    this.#isClosed = true
-    this.#cancel?.()
+    this.#loop.stop()
     if (isClean) await this.#poll(0)
   }
 

@@ -5,6 +5,8 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../base/errors.ts'
 import { holdersOf, type TopicImage } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
+import { Loop } from '../../flow/loop.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -15,8 +17,6 @@ import { Throttle } from './throttle.ts'
 
 /** The delay of the first background scrub, unless the interval is shorter. */
 const FIRST_MS = 10_000
-/** The longest delay after a scrub that left a shared file damaged. */
-const RETRY_MS = 60_000
 /** The most scrubs that operators run at once. */
 const URGENT_MAX = 4
 /** An operator's scrub is dropped after this time without a poll. */
@@ -43,15 +43,18 @@ export class Scrubber {
   readonly #urgent = new Map<number, Running & { cancelLease: Cancel }>()
   /** The partitions whose replicas differ without a majority. */
   readonly #undecided = new Map<string, PartitionIdentity>()
-  #cancelNext: Cancel | null = null
+  readonly #loop: Loop
   #completedMs = 0
-  #isClosed = false
 
   constructor(deps: ScrubberDeps) {
     const { telemetry, settings, partitions } = deps
     const { store } = partitions
     this.#deps = deps
     this.#clock = store.clock
+    this.#loop = new Loop(
+      { clock: store.clock, background: (name, work) => deps.supervisor.watch(name, work) },
+      { name: 'scrub', pauseMs: () => this.#pauseMs(Infinity), round: () => this.#round() },
+    )
     this.#throttle = new Throttle({
       clock: store.clock,
       bytesRead: telemetry.counter('stratalog_scrub_read_bytes_total', 'Bytes that scrubs read.'),
@@ -73,30 +76,27 @@ export class Scrubber {
   }
 
   start(): void {
-    const { peers, partitions, settings } = this.#deps
+    const { peers, partitions } = this.#deps
     peers.handle(DIGEST_RANGE, (request, _, signal) => {
       const replica = partitions.byId(request.topicId)?.replicas[request.index]
       return digestOf(replica, request, this.#throttle.paceOf(signal, request.isUrgent))
     })
     // This process has only just written the partitions that it creates.
     const existing = this.#replicasOf(partitions.image().allTopics())
-    const { logScrubMs } = settings.broker
-    if (existing.length === 0) this.#schedule(logScrubMs)
-    else this.#schedule(Math.min(FIRST_MS, logScrubMs))
+    this.#loop.start(this.#pauseMs(existing.length === 0 ? Infinity : FIRST_MS))
   }
 
-  #schedule(delayMs: number): void {
-    const { settings } = this.#deps
-    if (this.#isClosed || settings.broker.logScrubBytesPerSecond === 0) return
-    this.#cancelNext = this.#clock.after(delayMs, () => {
-      const { scrub, ended } = this.#begin(null, false)
-      void ended.then(() => {
-        const isLeft = ({ topic, state }: ScrubFinding): boolean =>
-          topic === '' && state !== 'repaired'
-        const limitMs = scrub.progress.findings.some(isLeft) ? RETRY_MS : Infinity
-        this.#schedule(Math.min(settings.broker.logScrubMs, limitMs))
-      })
-    })
+  #pauseMs(limitMs: number): number {
+    const { logScrubMs, logScrubBytesPerSecond } = this.#deps.settings.broker
+    return logScrubBytesPerSecond === 0 ? Infinity : Math.min(logScrubMs, limitMs)
+  }
+
+  /** A scrub that leaves a shared file damaged is repeated early. */
+  async #round(): Promise<number | void> {
+    const { scrub, ended } = this.#begin(null, false)
+    await ended
+    const isLeft = ({ topic, state }: ScrubFinding): boolean => topic === '' && state !== 'repaired'
+    if (scrub.progress.findings.some(isLeft)) return this.#pauseMs(RETRY_MS.upkeep)
   }
 
   /** Starts an operator's scrub of one topic or of all files. Throws KafkaError. */
@@ -106,7 +106,7 @@ export class Scrubber {
     if (topic === undefined) {
       throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, 'The topic does not exist')
     }
-    if (this.#isClosed || this.#urgent.size >= URGENT_MAX) {
+    if (this.#loop.isClosed || this.#urgent.size >= URGENT_MAX) {
       const reason = `The broker is stopping, or runs ${URGENT_MAX} verifications already`
       throw new KafkaError(ErrorCode.POLICY_VIOLATION, reason)
     }
@@ -136,8 +136,7 @@ export class Scrubber {
 
   /** Stops all scrubs and waits until they have closed their files. */
   async close(): Promise<void> {
-    this.#isClosed = true
-    this.#cancelNext?.()
+    this.#loop.stop()
     for (const { cancelLease } of this.#urgent.values()) cancelLease()
     this.#urgent.clear()
     for (const { stop } of this.#running) stop()

@@ -13,8 +13,8 @@ import { listenerSecurity } from '../../config/security/listeners.ts'
 import { JWKS_URL, bearerIssuer, hasBearerIssuer } from '../../config/security/sasl.ts'
 import type { SettingReader } from '../../config/security/table.ts'
 import { sleep } from '../../flow/backoff.ts'
-import { Rounds } from '../../log/retention/rounds.ts'
-import type { Cancel } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Hashing } from '../../ports/hashing.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
 import { RESERVED_NAME } from '../../security/gateway-policy.ts'
@@ -44,7 +44,6 @@ import { Sessions, USER_REVOKED } from './sessions.ts'
 import { Users } from './users.ts'
 
 const NONCE_BYTES = 18
-const SEED_RETRY_MS = 500
 
 /** The dependencies of Authentication. */
 export interface AuthenticationDeps extends Pick<
@@ -72,8 +71,8 @@ export class Authentication implements Authenticator {
   readonly #listed = new Map<string, ListedUsers>()
   readonly #hosts = new Map<string, SessionHost>()
   readonly #issuers = new Map<string, Promise<BearerTokens | null>>()
-  #sweeper: Rounds | null = null
-  #cancelSeeding: Cancel = () => undefined
+  #sweeper: Loop | null = null
+  #seeding: Loop | null = null
 
   constructor(deps: AuthenticationDeps) {
     const { member } = deps
@@ -94,25 +93,26 @@ export class Authentication implements Authenticator {
 
   /** Applies the initial credentials and starts the background work. Call it once registered. */
   async start(initial: readonly InitialCredential[]): Promise<void> {
-    const { clock, settings, member, background } = this.#deps
-    await this.#seed(initial, null)
+    const { settings, member, background } = this.#deps
+    await this.#seed(initial)
     for (const [listener, { mechanisms }] of this.#hosts) {
       const issuer = mechanisms.has('OAUTHBEARER') ? await this.#issuer(listener) : null
       if (issuer !== null) background('load JWKS', issuer.keys.load())
     }
     if (!this.tokens.isEnabled) return
-    const everyMs = settings.number('delegation.token.expiry.check.interval.ms')
-    const schedule = { name: 'sweep tokens', everyMs, pauseMs: 0, background }
-    this.#sweeper = new Rounds(clock, schedule, async () => {
-      if (member.isController) await this.tokens.sweep()
-      return false
+    this.#sweeper = new Loop(this.#deps, {
+      name: 'sweep tokens',
+      pauseMs: settings.number('delegation.token.expiry.check.interval.ms'),
+      round: async () => {
+        if (member.isController) await this.tokens.sweep()
+      },
     })
     this.#sweeper.start()
   }
 
   async close(): Promise<void> {
     this.#abort.abort()
-    this.#cancelSeeding()
+    this.#seeding?.stop()
     this.#queue.close()
     await this.#sweeper?.close()
   }
@@ -146,14 +146,19 @@ export class Authentication implements Authenticator {
   }
 
   /** Retries in the background, because the controller refuses until all brokers are upgraded. */
-  async #seed(initial: readonly InitialCredential[], lastReason: string | null): Promise<void> {
-    const { clock, telemetry, background } = this.#deps
-    const reason = await applyInitialCredentials(this.#deps, initial)
-    if (reason === null || this.#abort.signal.aborted) return
-    if (reason !== lastReason) telemetry.log('warn', 'cannot apply initial credentials', { reason })
-    this.#cancelSeeding = clock.after(SEED_RETRY_MS, () =>
-      background('apply initial credentials', this.#seed(initial, reason)),
-    )
+  async #seed(initial: readonly InitialCredential[]): Promise<void> {
+    let lastReason: string | null = null
+    const round = async (): Promise<number> => {
+      const reason = await applyInitialCredentials(this.#deps, initial)
+      if (reason === null || this.#abort.signal.aborted) return Infinity
+      if (reason !== lastReason)
+        this.#deps.telemetry.log('warn', 'cannot apply initial credentials', { reason })
+      lastReason = reason
+      return RETRY_MS.write
+    }
+    const name = 'apply initial credentials'
+    this.#seeding = new Loop(this.#deps, { name, pauseMs: Infinity, round })
+    this.#seeding.start(await round())
   }
 
   #sessionHost(listener: string): SessionHost {

@@ -3,7 +3,7 @@
 // Gateways work without hints, so a failure is only retried. The tier reports a failing store.
 import { OperatingError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
-import { Rounds } from '../../log/retention/rounds.ts'
+import { Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import { listAll } from '../../tier/bucket/bulk-operations.ts'
@@ -49,19 +49,18 @@ const REMOVALS_MAX = 10_000
 /** Writes and removes the hints of one bucket. */
 export class ReadHints {
   readonly #deps: ReadHintsDeps
-  readonly #rounds: Rounds
+  readonly #loop: Loop
   readonly #states = new WeakMap<PartitionTier, State>()
   readonly #removals = new Set<string>()
 
   constructor(deps: ReadHintsDeps) {
-    const { bucket, clock, background } = deps
     this.#deps = deps
-    const schedule = { name: `read hints of ${bucket.name}`, everyMs: ROUND_MS, pauseMs: 1 }
-    this.#rounds = new Rounds(clock, { ...schedule, background }, () => this.#round(false))
+    const name = `read hints of ${deps.bucket.name}`
+    this.#loop = new Loop(deps, { name, pauseMs: ROUND_MS, round: () => this.#round(false) })
   }
 
   start(): void {
-    this.#rounds.start()
+    this.#loop.start()
   }
 
   /** Schedules the removal of a deleted topic's hints. */
@@ -76,12 +75,12 @@ export class ReadHints {
 
   /** Stops and waits for a running round. */
   close(): Promise<void> {
-    return this.#rounds.close()
+    return this.#loop.close()
   }
 
-  async #round(isLast: boolean): Promise<false | number> {
+  async #round(isLast: boolean): Promise<number | void> {
     const { bucket, crypto, tiers } = this.#deps
-    if (!bucket.claimed) return false
+    if (!bucket.claimed) return
     try {
       for (const topic of this.#removals) {
         const keys: string[] = []
@@ -91,7 +90,6 @@ export class ReadHints {
       }
       const due = [...tiers()].filter(({ tier }) => this.#isDue(tier, isLast))
       await forEachConcurrent(due, WRITES_MAX, ({ tier }) => this.#write(tier))
-      return false
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
       return RETRY_MS

@@ -12,9 +12,11 @@ import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { userNotes } from '../../cluster/security/user-notes.ts'
 import { encodeBucketSnapshot, snapshotContent } from '../../cluster/snapshot.ts'
 import { partitionFor } from '../../coordinator/hash.ts'
-import { backoffMs, sleep } from '../../flow/backoff.ts'
+import { backoffMs, within } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import { BUCKET_RETRY } from '../../flow/retry-policies.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { POLICY_HEARTBEAT_MS, type BrokerSecurity } from '../../security/gateway-policy.ts'
@@ -33,8 +35,6 @@ import { hasPeers, type TierMember } from './membership.ts'
 
 /** Delay between a topic change and the write. Changes in this window share one snapshot. */
 const SOON_MS = 500
-/** Kept short so that new topics reach the bucket soon after an outage. */
-const BACKOFF = { firstMs: 500, waitMsMax: 5_000 }
 /** Interval at which other brokers check whether they have become the controller. */
 const STANDBY_MS = 1_000
 /** A snapshot with a policy is rewritten at this age, and checked at this interval. */
@@ -71,14 +71,9 @@ export class Snapshots {
   readonly #deps: SnapshotsDeps
   readonly #everyMs: number
   #sources: SnapshotSources | null = null
-  #cancel: Cancel = () => undefined
-  /** Monotonic time of the next write. */
-  #dueMs = Infinity
-  #running: Promise<void> | null = null
+  readonly #loop: Loop
   /** Topics have changed since the running write began. */
   #isDirty = false
-  #failures = 0
-  #closed = false
   /** Fingerprint and key of the last snapshot written. */
   #written: { readonly digest: string; readonly key: string; readonly atMs: number } | null = null
 
@@ -86,11 +81,18 @@ export class Snapshots {
   constructor(deps: SnapshotsDeps, everyMs: number) {
     this.#deps = deps
     this.#everyMs = everyMs
+    this.#loop = new Loop(deps, {
+      name: 'snapshot of the cluster',
+      round: () => this.#write(),
+      pauseMs: () => Math.min(this.#pauseMs(), everyMs),
+      onFailure: (error) => this.#report(error),
+    })
   }
 
   /** Schedules an early first snapshot, since the previous run may have missed its final one. */
   start(sources: SnapshotSources): void {
     this.#sources = sources
+    this.#loop.start(Infinity)
     this.scheduleSoon()
   }
 
@@ -111,8 +113,7 @@ export class Snapshots {
   /** Schedules a snapshot within SOON_MS. */
   scheduleSoon(): void {
     this.#isDirty = true
-    // Do not cut a backoff short.
-    if (this.#running === null && this.#failures === 0) this.#schedule(SOON_MS)
+    this.#loop.hasten(Math.min(SOON_MS, this.#everyMs))
   }
 
   /**
@@ -121,62 +122,39 @@ export class Snapshots {
    * offsets.
    */
   async close(writeFinal: boolean, alongside?: () => Promise<unknown>): Promise<void> {
-    if (this.#closed) return
-    this.#closed = true
-    this.#cancel()
-    const others = writeFinal && this.#failures === 0 ? alongside?.() : null
+    if (this.#loop.isClosed) return
+    this.#loop.stop()
+    const others = writeFinal && this.#loop.failures === 0 ? alongside?.() : null
     const last = Promise.all([this.#finish(writeFinal), others]).then(() => undefined)
     this.#deps.background('last snapshot of the cluster', last)
-    const timeUp = new AbortController()
-    const timeout = sleep(this.#deps.clock, FINAL_WAIT_MS, timeUp.signal).catch(() => undefined)
-    await Promise.race([last, timeout])
-    timeUp.abort()
+    await within(this.#deps.clock, FINAL_WAIT_MS, last)
     this.#sources = null
   }
 
   async #finish(isWanted: boolean): Promise<void> {
-    await this.#running
-    if (isWanted && this.#failures === 0) await this.#write()
-  }
-
-  /** Schedules the next write unless an earlier one is pending. */
-  #schedule(delayMs: number): void {
-    const { clock, background } = this.#deps
-    const dueMs = clock.monotonicMs() + Math.min(delayMs, this.#everyMs)
-    if (this.#closed || this.#sources === null || dueMs >= this.#dueMs) return
-    this.#cancel()
-    this.#dueMs = dueMs
-    this.#cancel = clock.after(dueMs - clock.monotonicMs(), () => {
-      this.#dueMs = Infinity
-      this.#running = this.#write().finally(() => {
-        this.#running = null
-        this.#schedule(this.#pauseMs())
-      })
-      background('snapshot of the cluster', this.#running)
-    })
+    await this.#loop.close()
+    if (isWanted && this.#loop.failures === 0)
+      await this.#write().catch((error: unknown) => this.#report(error))
   }
 
   #pauseMs(): number {
-    const { crypto } = this.#deps
-    if (this.#failures > 0) return backoffMs(this.#failures, BACKOFF, () => crypto.random())
+    const { failures } = this.#loop
+    if (failures > 0) return backoffMs(failures, BUCKET_RETRY, () => this.#deps.crypto.random())
     if (!this.#deps.member.isController) return STANDBY_MS
     if (this.#isDirty) return SOON_MS
     return this.#sources?.security ? RENEWAL_MS : this.#everyMs
   }
 
   async #write(): Promise<void> {
-    const { failureLog } = this.#deps
     this.#isDirty = false
-    try {
-      await this.#update()
-      this.#failures = 0
-      failureLog.clear(this)
-    } catch (error) {
-      this.#failures++
-      if (!(error instanceof OperatingError)) throw error
-      // Partitions hit the same store failure. The shared failure log reports it once.
-      if (error.kind !== 'closed') failureLog.report(this, error, { snapshot: true })
-    }
+    await this.#update()
+    this.#deps.failureLog.clear(this)
+  }
+
+  #report(error: unknown): void {
+    if (!(error instanceof OperatingError)) throw error
+    // Partitions hit the same store failure. The shared failure log reports it once.
+    if (error.kind !== 'closed') this.#deps.failureLog.report(this, error, { snapshot: true })
   }
 
   /** Writes a snapshot if the bucket's is out of date. */

@@ -9,7 +9,8 @@ import { lacksStore } from '../../cluster/decide/bucketless.ts'
 import type { BrokerImage } from '../../cluster/image.ts'
 import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import type { Clock } from '../../ports/clock.ts'
 import { ForeignBucketError } from '../../tier/bucket/claim.ts'
 import { absentBrokers, exchangeMarkers, hasVisited } from '../../tier/bucket/presence.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
@@ -41,23 +42,27 @@ export class StoreSharing {
   /** Monotonic time of the last change among the brokers. */
   #changedMs = 0
   readonly #startedMs: number
-  #cancel: Cancel = () => undefined
+  readonly #loop: Loop
   /** The error of the latest check. */
   #failure: string | null = null
-  #isChecking = false
-  #isClosed = false
 
   constructor(deps: StoreSharingDeps, bucket: ClaimedStore) {
     this.#deps = deps
     this.#bucket = bucket
     this.#startedMs = deps.clock.monotonicMs()
+    this.#loop = new Loop(deps, {
+      name: 'check the object store',
+      round: () => this.#check(),
+      pauseMs: () =>
+        this.#whileHeld(Math.min(Math.max(this.#ageMs / 2, PAUSE_MS_MIN), PAUSE_MS_MAX)),
+    })
   }
 
   /** Call this after the broker has registered, and whenever the registered brokers change. */
   update(): void {
     this.#changedMs = this.#deps.clock.monotonicMs()
     this.#judge()
-    if (!this.#isChecking) this.#schedule(0)
+    this.#loop.start(this.#whileHeld(0))
   }
 
   /** Why this broker itself is the cause of the hold, or null if it only waits for others. */
@@ -73,8 +78,7 @@ export class StoreSharing {
 
   /** Stops checking. A check in flight ends when the store closes. */
   close(): void {
-    this.#isClosed = true
-    this.#cancel()
+    this.#loop.stop()
   }
 
   #judge(): void {
@@ -97,18 +101,8 @@ export class StoreSharing {
       'give all brokers the same --store and --mirror'
   }
 
-  #schedule(delayMs: number): void {
-    const { clock, background } = this.#deps
-    this.#cancel()
-    if (this.#isClosed || this.#bucket.hold === null) return
-    this.#cancel = clock.after(delayMs, () => {
-      this.#isChecking = true
-      const check = this.#check().finally(() => {
-        this.#isChecking = false
-        this.#schedule(Math.min(Math.max(this.#ageMs / 2, PAUSE_MS_MIN), PAUSE_MS_MAX))
-      })
-      background('check the object store', check)
-    })
+  #whileHeld(pauseMs: number): number {
+    return this.#bucket.hold === null ? Infinity : pauseMs
   }
 
   get #ageMs(): number {
@@ -134,7 +128,7 @@ export class StoreSharing {
       else this.#report(error)
       return
     }
-    if (this.#isClosed) return
+    if (this.#loop.isClosed) return
     this.#judge()
     // A missing marker does not prove a wrong setting. Its broker may be paused or in an outage.
     if (bucket.hold === null) bucket.claim()
@@ -142,7 +136,7 @@ export class StoreSharing {
   }
 
   #report(error: Error): void {
-    if (this.#isClosed || !this.#deps.isWanted()) return
+    if (this.#loop.isClosed || !this.#deps.isWanted()) return
     this.#deps.failureLog.report(this, error, { store: this.#bucket.name })
   }
 }

@@ -10,11 +10,12 @@ import { must } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { KiB, offset } from '../../base/units.ts'
 import type { Offset } from '../../base/units.ts'
+import { Loop } from '../../flow/loop.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { CompactionSettings } from '../store/log-host.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
-import { Rounds } from '../retention/rounds.ts'
 import { sampleTime } from '../retention/sweeper.ts'
 import { TrustedTime, type RecordTimes } from '../retention/trusted-time.ts'
 import type { CleanerTools } from './cleaner.ts'
@@ -71,9 +72,6 @@ const BYTES_PER_SLICE = 256 * KiB
 /** Minimum pause between two slices. */
 const PAUSE_MS = 5
 
-/** Backoff for a partition after a transient error. */
-const RETRY_MS = 60_000
-
 interface Candidate {
   readonly partition: CompactedPartition
   readonly plan: CompactionPlan
@@ -83,7 +81,7 @@ interface Candidate {
 export class Compactor {
   readonly #deps: CompactorDeps
   readonly #options: CompactorOptions
-  readonly #rounds: Rounds
+  readonly #loop: Loop
   readonly #time = new TrustedTime()
   readonly #metrics: CompactionMetrics
   #round: readonly CompactedPartition[] | null = null
@@ -100,29 +98,19 @@ export class Compactor {
     this.#metrics = new CompactionMetrics(deps.telemetry, deps.clock, {
       uncleanable: () => this.#uncleanable.size,
     })
-    this.#rounds = new Rounds(
-      deps.clock,
-      {
-        name: 'compaction',
-        get everyMs(): number {
-          return Math.max(1, options.backoffMs)
-        },
-        pauseMs: PAUSE_MS,
-        background: (name, work) => deps.background(name, work),
-      },
-      () => this.#slice(),
-    )
+    const pauseMs = (): number => Math.max(1, options.backoffMs)
+    this.#loop = new Loop(deps, { name: 'compaction', pauseMs, round: () => this.#slice() })
   }
 
   /** Samples the clock and schedules the first round to start in `backoffMs`. */
   start(): void {
     this.#sampleTime([...this.#deps.partitions()])
-    this.#rounds.start()
+    this.#loop.start()
   }
 
   /** Stops compacting. Aborts the running job and waits for its cleanup. */
   async close(): Promise<void> {
-    await this.#rounds.close()
+    await this.#loop.close()
     await this.#job?.abort()
     this.#job = null
   }
@@ -131,15 +119,15 @@ export class Compactor {
     this.#time.observe(sampleTime(partitions, this.#deps))
   }
 
-  /** Runs one slice. Returns the pause before the next in ms, or false at the end of the round. */
-  async #slice(): Promise<false | number> {
+  /** Runs one slice. Resolves to the pause before the next in ms, unless the round has ended. */
+  async #slice(): Promise<number | void> {
     if (this.#job !== null) return this.#clean(this.#job)
     if (this.#round === null) this.#beginRound()
     if (this.#planSlice()) return PAUSE_MS
     const next = this.#deps.isFull() ? undefined : this.#candidates.shift()
     if (next === undefined) {
       this.#endRound()
-      return false
+      return
     }
     this.#job = this.#jobFor(next.partition)
     return this.#job === null ? 0 : this.#clean(this.#job)
@@ -250,7 +238,7 @@ export class Compactor {
     // The topic was deleted, or retention deleted a source segment.
     if (log.closed || kind === 'closed') return
     const nowMs = this.#deps.clock.monotonicMs()
-    const untilMs = kind === 'full' || kind === 'retry' ? nowMs + RETRY_MS : Infinity
+    const untilMs = kind === 'full' || kind === 'retry' ? nowMs + RETRY_MS.upkeep : Infinity
     this.#uncleanable.set(log, isDamaged(log) ? nowMs : untilMs)
     this.#metrics.failed(job, error)
   }

@@ -1,10 +1,10 @@
 // Releases the in-memory indexes and file handles of idle segments. Resource use then depends on
 // the segments in use, even with a million retained segments or ten thousand idle partitions. Like
 // retention, the sweep runs in bounded slices. Closed files reopen on demand.
+import { Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import type { Segment } from '../segment/segment.ts'
-import { Rounds } from './rounds.ts'
 
 /** Dependencies of an IdleSweeper. */
 export interface IdleDeps {
@@ -25,46 +25,38 @@ const PAUSE_MS = 20
 /** Periodically releases the idle resources of all segments. */
 export class IdleSweeper {
   readonly #deps: IdleDeps
-  readonly #rounds: Rounds
+  readonly #loop: Loop
   #walk: Iterator<Segment> | null = null
 
   constructor(deps: IdleDeps) {
     this.#deps = deps
-    this.#rounds = new Rounds(
-      deps.clock,
-      {
-        name: 'idle segments',
-        everyMs: ROUND_MS,
-        pauseMs: PAUSE_MS,
-        background: (name, work) => deps.background(name, work),
-      },
-      () => this.#slice(),
-    )
+    const round = (): Promise<number> => this.#slice()
+    this.#loop = new Loop(deps, { name: 'idle segments', pauseMs: ROUND_MS, round })
   }
 
   /** Begins the first round ROUND_MS from now. */
   start(): void {
-    this.#rounds.start()
+    this.#loop.start()
   }
 
   /** Stops sweeping and waits for the running slice. */
   close(): Promise<void> {
-    return this.#rounds.close()
+    return this.#loop.close()
   }
 
-  async #slice(): Promise<boolean> {
+  async #slice(): Promise<number> {
     this.#walk ??= segmentsOf([...this.#deps.logs()])
     for (let i = 0; i < SEGMENTS_PER_SLICE; i++) {
       const next = this.#walk.next()
       if (next.done === true) {
         this.#walk = null
-        return false
+        return ROUND_MS
       }
       const segment = next.value
       if (segment.sealed === null) await segment.bytes.closeIdleFile()
       else await segment.releaseIdle()
     }
-    return true
+    return PAUSE_MS
   }
 }
 

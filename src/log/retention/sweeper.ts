@@ -3,12 +3,12 @@
 // deletion and notifies its waiters.
 import { must } from '../../base/assert.ts'
 import type { Offset } from '../../base/units.ts'
+import { Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
 import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
-import { Rounds } from './rounds.ts'
 import type { TimeSample } from './trusted-time.ts'
 import { FUTURE_MAX_MS, NO_TIMES, TrustedTime, isFuture, type RecordTimes } from './trusted-time.ts'
 
@@ -63,7 +63,7 @@ const EVENTS = {
 /** Periodically deletes the expired segments of all partitions. */
 export class RetentionSweeper {
   readonly #deps: SweeperDeps
-  readonly #rounds: Rounds
+  readonly #loop: Loop
   readonly #time = new TrustedTime()
   #round: readonly SweptPartition[] = []
   #next = 0
@@ -78,17 +78,9 @@ export class RetentionSweeper {
    */
   constructor(deps: SweeperDeps, options: { readonly checkMs: number }) {
     this.#deps = deps
-    const { telemetry, clock } = deps
-    this.#rounds = new Rounds(
-      clock,
-      {
-        name: 'retention',
-        everyMs: options.checkMs,
-        pauseMs: PAUSE_MS,
-        background: (name, work) => deps.background(name, work),
-      },
-      () => this.#slice(),
-    )
+    const { telemetry } = deps
+    const pauseMs = options.checkMs
+    this.#loop = new Loop(deps, { name: 'retention', pauseMs, round: () => this.#slice() })
     const byReason = (name: string, help: string): Record<RetentionReason, Counter> => {
       const counter = (reason: RetentionReason): Counter =>
         telemetry.counter(name, help, { reason })
@@ -121,12 +113,12 @@ export class RetentionSweeper {
   start(): void {
     this.#beginRound()
     this.#round = []
-    this.#rounds.start()
+    this.#loop.start()
   }
 
   /** Stops sweeping and waits for deletions in flight. */
   close(): Promise<void> {
-    return this.#rounds.close()
+    return this.#loop.close()
   }
 
   /** The times for the next process, or null if its records are less than `gainMs` behind. */
@@ -147,7 +139,8 @@ export class RetentionSweeper {
     this.#time.observe(sampleTime(this.#round, this.#deps))
   }
 
-  async #slice(): Promise<boolean> {
+  /** Resolves to a short pause until the round is complete. */
+  async #slice(): Promise<number | void> {
     if (this.#round.length === 0) this.#beginRound()
     let budget = SEGMENTS_PER_SLICE
     const until = Math.min(this.#next + PARTITIONS_PER_SLICE, this.#round.length)
@@ -156,13 +149,12 @@ export class RetentionSweeper {
       const count = partition.log.closed ? 0 : await this.#sweep(partition, budget)
       budget -= count
       // The partition may have more expired segments, so the next slice revisits it.
-      if (budget === 0) return true
+      if (budget === 0) return PAUSE_MS
       this.#next++
     }
-    if (this.#next < this.#round.length) return true
+    if (this.#next < this.#round.length) return PAUSE_MS
     this.#round = []
     this.#roundsDone.value++
-    return false
   }
 
   /** Deletes at most `countMax` segments and returns their number. */

@@ -5,7 +5,8 @@
 // Writes that hit another transient error, such as a shortage of file descriptors, are retried at
 // the next poll. They do not cause requests to be rejected.
 import { OperatingError } from '../../base/errors.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { AT_ONCE, Loop } from '../../flow/loop.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 const POLL_INTERVAL_MS = 1000
@@ -27,22 +28,26 @@ export function ignoreTransient(error: unknown): void {
 /** Watches the free space of one disk. */
 export class FreeSpace {
   readonly #disk: Disk
-  readonly #clock: Clock
   readonly #reserveBytes: number
-  readonly #onFailure: (error: unknown) => void
+  readonly #loop: Loop
   /** Maps each waiting writer to whether its retry requires free space. */
   readonly #waiting = new Map<RetryableWriter, boolean>()
   #full = false
   #freeBytes = NaN
-  #stopped = false
-  #cancel: Cancel = () => undefined
 
   /** `onFailure` is called if querying the free space fails permanently. */
   constructor(disk: Disk, clock: Clock, reserveBytes: number, onFailure: (error: unknown) => void) {
     this.#disk = disk
-    this.#clock = clock
     this.#reserveBytes = reserveBytes
-    this.#onFailure = onFailure
+    const fail = (error: unknown): void => {
+      if (this.#loop.isClosed || isTransient(error)) return
+      this.stop()
+      onFailure(error)
+    }
+    this.#loop = new Loop(
+      { clock, background: (_, poll) => void poll.catch(fail) },
+      { name: 'poll the free space', pauseMs: POLL_INTERVAL_MS, round: () => this.#poll() },
+    )
   }
 
   /** Whether the disk is full, so that appends must be rejected. */
@@ -57,21 +62,7 @@ export class FreeSpace {
 
   /** Starts polling. */
   start(): void {
-    this.#disk.freeBytes().then(
-      (free) => {
-        if (this.#stopped) return
-        this.#freeBytes = free
-        this.#full = free < this.#reserveBytes
-        this.#retry()
-        this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
-      },
-      (error: unknown) => {
-        if (this.#stopped) return
-        if (isTransient(error))
-          this.#cancel = this.#clock.after(POLL_INTERVAL_MS, () => this.start())
-        else this.#onFailure(error)
-      },
-    )
+    this.#loop.start(AT_ONCE)
   }
 
   /** Registers `waiter` for a retry after its write failed with the transient `error`. */
@@ -83,11 +74,14 @@ export class FreeSpace {
 
   /** Stops polling. */
   stop(): void {
-    this.#stopped = true
-    this.#cancel()
+    this.#loop.stop()
   }
 
-  #retry(): void {
+  async #poll(): Promise<void> {
+    const free = await this.#disk.freeBytes()
+    if (this.#loop.isClosed) return
+    this.#freeBytes = free
+    this.#full = free < this.#reserveBytes
     const ready = [...this.#waiting].filter(([, needsSpace]) => !needsSpace || !this.#full)
     for (const [waiter] of ready) this.#waiting.delete(waiter)
     for (const [waiter] of ready) waiter.retryWrites()

@@ -7,7 +7,8 @@
 import { OperatingError } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import { parseKey } from '../keys.ts'
 import type { SegmentEntry } from '../manifest/entry.ts'
@@ -94,13 +95,16 @@ export class Scrubber {
   #scans = new Map<string, ContentScan>()
   /** The index of the archive whose content is read first. */
   #turn: number | null = null
-  #cancel: Cancel = () => undefined
-  #running: Promise<void> | null = null
-  #closed = false
+  readonly #loop: Loop
 
   constructor(deps: ScrubberDeps, options: ScrubberOptions) {
     this.#deps = deps
     this.#options = options
+    const { intervalMs } = options
+    const round = async (): Promise<number> =>
+      (await this.round()) ? intervalMs : Math.min(intervalMs, PAUSE_MS)
+    // A round throws only on a bug, which ends the scrubbing.
+    this.#loop = new Loop(deps, { name: 'scrub archives', pauseMs: Infinity, round })
     const { telemetry } = deps
     this.#segments = telemetry.counter(
       'stratalog_tier_scrubbed_segments_total',
@@ -127,14 +131,12 @@ export class Scrubber {
 
   /** Schedules the first round. */
   start(): void {
-    this.#schedule(Math.min(FIRST_MS, this.#options.intervalMs))
+    this.#loop.start(Math.min(FIRST_MS, this.#options.intervalMs))
   }
 
   /** Stops the scrubber and waits for the current round to exit. */
-  async close(): Promise<void> {
-    this.#closed = true
-    this.#cancel()
-    await this.#running?.catch(() => undefined)
+  close(): Promise<void> {
+    return this.#loop.close()
   }
 
   /** One round over all archives. Resolves to false if it has left content for the next one. */
@@ -173,7 +175,7 @@ export class Scrubber {
     let isWhole = true
     for (const [at, { archive, scan }] of turns.entries()) {
       const isOver = (): boolean =>
-        this.#closed || isGone(archive) || clock.monotonicMs() >= untilMs
+        this.#loop.isClosed || isGone(archive) || clock.monotonicMs() >= untilMs
       await this.#attempt(round, archive, async () => {
         if (!isOver()) this.#turn = first + at + 1
         const verify = (offset: Offset): Promise<AuditedBytes | null> =>
@@ -186,7 +188,7 @@ export class Scrubber {
 
   /** Runs `work`. A failure skips the archive, and an unreachable store abandons the round. */
   async #attempt(round: Round, archive: ScrubbedArchive, work: () => Promise<void>): Promise<void> {
-    round.isAbandoned ||= this.#closed
+    round.isAbandoned ||= this.#loop.isClosed
     if (round.isAbandoned || isGone(archive)) return
     try {
       await work()
@@ -217,17 +219,6 @@ export class Scrubber {
     this.#logged.clear()
   }
 
-  #schedule(delayMs: number): void {
-    if (this.#closed) return
-    const { intervalMs } = this.#options
-    this.#cancel = this.#deps.clock.after(delayMs, () => {
-      this.#running = this.round().then((isWhole) =>
-        this.#schedule(isWhole ? intervalMs : Math.min(intervalMs, PAUSE_MS)),
-      )
-      this.#deps.background('scrub archives', this.#running)
-    })
-  }
-
   /** Checks the listing and collects orphans. Returns false if the archive is gone. */
   async #audit(
     archive: ScrubbedArchive,
@@ -252,7 +243,7 @@ export class Scrubber {
     faultCounts: Map<AuditFault, number>,
   ): Promise<AuditedBytes | null> {
     const beganMs = this.#deps.clock.monotonicMs()
-    const audited = this.#closed ? null : await archive.auditBytes(at)
+    const audited = this.#loop.isClosed ? null : await archive.auditBytes(at)
     if (audited === null || isGone(archive)) return null
     if (audited.finding !== null) this.#report(archive, audited.finding, faultCounts)
     this.#segments.value++
@@ -285,7 +276,7 @@ export class Scrubber {
 
   async #pauseUntil(dueMs: number): Promise<void> {
     const { clock } = this.#deps
-    while (!this.#closed && clock.monotonicMs() < dueMs) {
+    while (!this.#loop.isClosed && clock.monotonicMs() < dueMs) {
       await sleep(clock, Math.min(dueMs - clock.monotonicMs(), 1_000))
     }
   }

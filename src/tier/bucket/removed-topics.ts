@@ -6,7 +6,9 @@
 // broker deletes objects, and it reads the markers when it takes over.
 import { OperatingError } from '../../base/errors.ts'
 import { backoffMs } from '../../flow/backoff.ts'
-import type { Cancel, Clock } from '../../ports/clock.ts'
+import { Loop } from '../../flow/loop.ts'
+import { ARCHIVE_RETRY } from '../../flow/retry-policies.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { deletePrefix, hasObjects, listAll } from './bulk-operations.ts'
@@ -60,9 +62,6 @@ export interface RemovedTopicsDeps {
   isResponsible?(): boolean
 }
 
-/** Maximum backoff after failed rounds. */
-const PAUSE_MS_MAX = 60_000
-
 /** Interval between listings, which find markers that only another broker had reason to write. */
 const LIST_EVERY_MS = 3_600_000
 
@@ -86,17 +85,27 @@ export class RemovedTopics {
   readonly #removals = new Map<string, Removal>()
   /** Deleted topics that are not known to have objects. They get a marker only if they do. */
   readonly #suspects = new Set<string>()
-  #running: Promise<void> | null = null
-  #cancel: Cancel = () => undefined
+  readonly #loop: Loop
+  #checkMs = Infinity
   /** Monotonic time at which the markers were last listed. */
   #listedMs = -Infinity
-  #closed = false
-  /** Number of consecutive failed rounds. */
-  #failures = 0
 
   constructor(deps: RemovedTopicsDeps, graceMs: number) {
     this.#deps = deps
     this.#graceMs = graceMs
+    this.#loop = new Loop(deps, {
+      name: 'remove archives',
+      round: async () => {
+        await this.#round()
+        await this.#probe()
+        if (this.#loop.failures > 0) deps.telemetry.log('info', 'removal of deleted topics resumed')
+      },
+      pauseMs: () => {
+        const policy = { ...ARCHIVE_RETRY, firstMs: this.#checkMs }
+        return Math.max(this.#checkMs, backoffMs(this.#loop.failures + 1, policy))
+      },
+      onFailure: (error) => this.#onFailure(error),
+    })
   }
 
   /** Number of topics whose deletion is incomplete. */
@@ -117,37 +126,21 @@ export class RemovedTopics {
 
   /** Runs a round every `checkMs`, with backoff after failures. The bucket must be claimed. */
   start(checkMs: number): void {
-    const pauseMs = backoffMs(this.#failures + 1, { firstMs: checkMs, waitMsMax: PAUSE_MS_MAX })
-    this.#cancel = this.#deps.clock.after(Math.max(checkMs, pauseMs), () => {
-      this.#running = this.#round()
-        .then(() => this.#probe())
-        .then(() => this.#onSuccess())
-        .catch((error: unknown) => this.#onFailure(error))
-        .finally(() => {
-          if (!this.#closed) this.start(checkMs)
-        })
-      this.#deps.background('remove archives', this.#running)
-    })
-  }
-
-  #onSuccess(): void {
-    if (this.#failures > 0) this.#deps.telemetry.log('info', 'removal of deleted topics resumed')
-    this.#failures = 0
+    this.#checkMs = checkMs
+    this.#loop.start()
   }
 
   /** Logs the first of consecutive failures. The marker stays, so the next round retries. */
   #onFailure(error: unknown): void {
     if (!(error instanceof OperatingError)) throw error
-    if (this.#closed || this.#failures++ > 0) return
+    if (this.#loop.isClosed || this.#loop.failures > 1) return
     const reason = error.message
     this.#deps.telemetry.log('warn', 'cannot remove archives of deleted topics', { reason })
   }
 
   /** Stops scheduling and waits for the current round. */
-  async close(): Promise<void> {
-    this.#closed = true
-    this.#cancel()
-    await this.#running?.catch(() => undefined)
+  close(): Promise<void> {
+    return this.#loop.close()
   }
 
   async #round(): Promise<void> {
@@ -164,7 +157,7 @@ export class RemovedTopics {
     const due = [...this.#removals].filter(([, { dueMs }]) => dueMs <= clock.monotonicMs())
     if (due.length === 0 || !(await isOurs())) return
     for (const [topicId, removal] of due) {
-      if (this.#closed) return
+      if (this.#loop.isClosed) return
       await this.#remove(topicId, removal)
     }
   }
@@ -172,7 +165,7 @@ export class RemovedTopics {
   async #probe(): Promise<void> {
     const { store } = this.#deps
     for (const topicId of [...this.#suspects].slice(0, PROBES_PER_ROUND)) {
-      if (this.#closed) return
+      if (this.#loop.isClosed) return
       for (const prefix of prefixesOf(topicId))
         if (await hasObjects(store, prefix)) this.add(topicId)
       this.#suspects.delete(topicId)

@@ -10,9 +10,10 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { OperatingError, isDamage } from '../../../base/errors.ts'
 import { MiB, offset } from '../../../base/units.ts'
 import { eraIn, isDiskless, mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
+import { within } from '../../../flow/backoff.ts'
 import { FailureLog } from '../../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
-import type { Cancel } from '../../../ports/clock.ts'
+import { Loop } from '../../../flow/loop.ts'
 import * as header from '../../../record/header.ts'
 import type { PackId } from '../../../record/placeholder.ts'
 import type { Partition } from '../../../replication/partition.ts'
@@ -26,6 +27,7 @@ import type { ClaimedStore } from '../../../tier/tier-store.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { primaryOf, restoresIn, type PackStores } from './pack-stores.ts'
 
+const TASK = 'write an order object'
 const INTERVAL_MS = 10_000
 /** The pause after a round that has left batches for the next. */
 const CATCH_UP_MS = 4_000
@@ -67,8 +69,7 @@ export class OrderWriter {
   /** The offset at which a missing pack has last ended a piece. */
   readonly #missing = new WeakMap<PartitionTier, { from: number; awaitsArchive: boolean }>()
   #running: Promise<unknown> = Promise.resolve()
-  #cancel: Cancel = () => undefined
-  #isClosed = false
+  readonly #loop: Loop
 
   constructor(broker: Shared, stores: PackStores, bucket: ClaimedStore) {
     this.bucket = bucket
@@ -78,31 +79,35 @@ export class OrderWriter {
       failing: 'cannot write the order of diskless topics',
       recovered: 'the order of diskless topics is written again',
     })
+    const { ports, supervisor } = broker
+    const round = async (): Promise<number> =>
+      this.#capped((await this.#enqueue()) ? INTERVAL_MS : CATCH_UP_MS)
+    this.#loop = new Loop(
+      { clock: ports.clock, background: (name, work) => supervisor.watch(name, work) },
+      // A round throws only on a bug, which would fail all later rounds too.
+      { name: TASK, pauseMs: Infinity, round },
+    )
   }
 
-  start(delayMs: number = INTERVAL_MS): void {
-    const { ports, settings } = this.#broker
-    if (this.#isClosed) return
-    this.#cancel = ports.clock.after(Math.min(delayMs, settings.broker.tierSnapshotMs), () => {
-      this.#enqueue((isComplete) => this.start(isComplete ? INTERVAL_MS : CATCH_UP_MS))
-    })
+  start(): void {
+    this.#loop.start(this.#capped(INTERVAL_MS))
   }
 
   /** Writes a round now, and waits briefly for it. */
   flush(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#broker.ports.clock.after(FINAL_WAIT_MS, resolve)
-      this.#running = this.#running.then(() => this.#logged(this, () => this.#loadHeads()))
-      this.#enqueue(() => {
-        cancel()
-        resolve()
-      })
-    })
+    const { ports, supervisor } = this.#broker
+    this.#running = this.#running.then(() => this.#logged(this, () => this.#loadHeads()))
+    const round = this.#enqueue()
+    supervisor.watch(TASK, round)
+    return within(
+      ports.clock,
+      FINAL_WAIT_MS,
+      round.catch(() => undefined),
+    )
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#cancel()
+    this.#loop.stop()
   }
 
   /** Whether this store has the partition's archive, may have it, or gets its packs. */
@@ -131,16 +136,19 @@ export class OrderWriter {
     await forEachConcurrent(leaders, READS_MAX, async ({ tier }) => void (await tier?.openCopy()))
   }
 
-  #enqueue(done: (isComplete: boolean) => void): void {
+  #capped(pauseMs: number): number {
+    return Math.min(pauseMs, this.#broker.settings.broker.tierSnapshotMs)
+  }
+
+  #enqueue(): Promise<boolean | null> {
     const round = this.#running.then(() => this.#logged(this, () => this.#round()))
     this.#running = round
-    const ended = round.then((isComplete) => done(isComplete === true))
-    this.#broker.supervisor.watch('write an order object', ended)
+    return round
   }
 
   /** Returns whether the store has all that was due. */
   async #round(): Promise<boolean> {
-    if (this.#isClosed || !this.bucket.claimed) return false
+    if (this.#loop.isClosed || !this.bucket.claimed) return false
     // A full object must not leave out the same partitions each time.
     const servedMs = ({ tier }: Due): number => this.#written.get(tier)?.atMs ?? 0
     const all = [...this.#due()].sort((a, b) => servedMs(a) - servedMs(b))
@@ -279,7 +287,7 @@ export class OrderWriter {
       return result
     } catch (error) {
       if (!(error instanceof OperatingError || isDamage(error))) throw error
-      if (!this.#isClosed) this.#failures.report(source, error, { store: this.bucket.name })
+      if (!this.#loop.isClosed) this.#failures.report(source, error, { store: this.bucket.name })
       return null
     }
   }
