@@ -7,7 +7,7 @@ import type { NewRecord } from '../../record/builder.ts'
 import { buildBatch } from '../../record/builder.ts'
 import type { AuditFiles, Cursor, Position } from '../../security/audit/audit-files.ts'
 import { parseEntry } from '../../security/audit/chain.ts'
-import { RetryLoop } from '../../security/audit/retry-loop.ts'
+import { WriteBehind } from '../../security/audit/write-behind.ts'
 import type { BrokerPorts } from '../options.ts'
 
 /** Entries within this time share one batch. */
@@ -24,7 +24,7 @@ export type AppendToTopic = (batch: Uint8Array) => Promise<unknown>
 export class Shipper {
   readonly #ports: ShipperPorts
   readonly #files: AuditFiles
-  readonly #loop: RetryLoop
+  readonly #writes: WriteBehind
   #position: Position
   #append: AppendToTopic | null = null
   /** The number of the last entry that the topic is known to have. */
@@ -40,11 +40,11 @@ export class Shipper {
       failing: 'cannot write to the audit topic',
       recovered: 'the audit topic is written again',
     })
-    this.#loop = new RetryLoop({
+    this.#writes = new WriteBehind({
       clock,
       failures,
       delayMs: SHIP_DELAY_MS,
-      step: () => this.#ship(),
+      write: () => this.#ship(),
     })
   }
 
@@ -55,19 +55,19 @@ export class Shipper {
 
   /** Signals that the files have grown. */
   wake(): void {
-    if (this.#append !== null) this.#loop.wake()
+    if (this.#append !== null) this.#writes.wake()
   }
 
   /** Ships the pending entries if the topic is available. Later ones wait for the next start. */
   async stop(): Promise<void> {
-    await this.#loop.flush(FLUSH_WAIT_MS)
+    await this.#writes.flush(FLUSH_WAIT_MS)
     this.#append = null
   }
 
   /** Waits for the append in flight. */
   close(): Promise<void> {
     this.#append = null
-    return this.#loop.close()
+    return this.#writes.close()
   }
 
   async #ship(): Promise<void> {

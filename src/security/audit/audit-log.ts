@@ -12,7 +12,7 @@ import { FILE_BYTES, WRITE_BYTES_MAX } from './audit-files.ts'
 import { AuditQueue, WINDOW_MS, ownStatement } from './audit-queue.ts'
 import type { Head, Signer, Statement } from './chain.ts'
 import { LINE_BYTES_MAX, LogAction, headText, seal } from './chain.ts'
-import { RetryLoop } from './retry-loop.ts'
+import { WriteBehind } from './write-behind.ts'
 
 /** Events within this time share one sync. */
 const WRITE_DELAY_MS = 5
@@ -41,7 +41,7 @@ function startDetail({ head, tornBytes, isTruncated }: Recovered): string {
 export class AuditLog implements Audit {
   readonly #deps: AuditLogDeps
   readonly #queue: AuditQueue
-  readonly #loop: RetryLoop
+  readonly #writes: WriteBehind
   readonly #entries: Counter
   readonly #lost: Counter
   #head: Head
@@ -62,11 +62,11 @@ export class AuditLog implements Audit {
       failing: 'cannot write the audit log',
       recovered: 'the audit log is written again',
     })
-    this.#loop = new RetryLoop({
+    this.#writes = new WriteBehind({
       clock,
       failures,
       delayMs: WRITE_DELAY_MS,
-      step: () => this.#drain(),
+      write: () => this.#drain(),
     })
   }
 
@@ -77,7 +77,7 @@ export class AuditLog implements Audit {
       deps.telemetry.log('error', 'audit files lack entries', { head: headText(head) })
     const log = new AuditLog(deps, head)
     log.#sealOwn(LogAction.START, startDetail(recovered))
-    log.#loop.wake()
+    log.#writes.wake()
     return log
   }
 
@@ -89,11 +89,11 @@ export class AuditLog implements Audit {
     if (this.#state !== 'open') return
     this.#queue.add(event, this.#nowMs())
     this.#cancelWindow ??= this.#deps.clock.after(WINDOW_MS, () => this.#endWindow())
-    if (this.#queue.length > 0) this.#loop.wake()
+    if (this.#queue.length > 0) this.#writes.wake()
   }
 
   flush(): Promise<void> {
-    return this.#loop.flush(FLUSH_WAIT_MS)
+    return this.#writes.flush(FLUSH_WAIT_MS)
   }
 
   /** Writes the queue and a final entry. Idempotent. */
@@ -102,7 +102,7 @@ export class AuditLog implements Audit {
       this.#state = 'stopping'
       this.#endWindow()
     }
-    await this.#loop.close()
+    await this.#writes.close()
   }
 
   #endWindow(): void {
@@ -112,7 +112,7 @@ export class AuditLog implements Audit {
     const events = this.#lost.value - this.#loggedLosses
     this.#loggedLosses = this.#lost.value
     if (events > 0) this.#deps.telemetry.log('warn', 'audit events were dropped', { events })
-    this.#loop.wake()
+    this.#writes.wake()
   }
 
   async #drain(): Promise<void> {
