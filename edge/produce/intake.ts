@@ -8,7 +8,8 @@
 // sequence gap. `appendAfterDrain` retries request 2 until the broker has drained request 1.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
-import { backoffMs, sleep } from '../../src/flow/backoff.ts'
+import { backoffMs, sleep, withRetries } from '../../src/flow/backoff.ts'
+import { TURN_RETRY } from '../../src/flow/retry-policies.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
@@ -42,8 +43,6 @@ export interface IntakeDeps extends SectionSource {
 /** How long a request waits for brokers to drain its producer's earlier requests. */
 const DRAIN_WAIT_MS = 2_000
 const DRAIN_BACKOFF = { firstMs: 25, waitMsMax: 200 }
-/** The retries of a request that has overtaken its predecessor. */
-const TURN_BACKOFF = { firstMs: 2, waitMsMax: 64, attemptsMax: 7 }
 
 /** Whether a broker rejected records because of a sequence gap. */
 const isGap = (error: unknown): boolean =>
@@ -53,18 +52,11 @@ const isGap = (error: unknown): boolean =>
  * Runs `append`, and briefly retries a sequence gap. A producer's pipelined requests use separate
  * connections, so the one with the missing records may be just behind.
  */
-export async function appendInTurn<T>(
-  clock: Pick<Clock, 'after'>,
+export function appendInTurn<T>(
+  clock: Pick<Clock, 'after' | 'monotonicMs'>,
   append: () => Promise<T>,
 ): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await append()
-    } catch (error) {
-      if (!isGap(error) || attempt === TURN_BACKOFF.attemptsMax) throw error
-    }
-    await sleep(clock, backoffMs(attempt, TURN_BACKOFF))
-  }
+  return withRetries({ clock, attemptsMax: 7, isRetryable: isGap }, TURN_RETRY, () => append())
 }
 
 /** Writes produce requests to the bucket. */

@@ -12,6 +12,7 @@ import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { OperatingError } from '../base/errors.ts'
 import { sleep } from '../flow/backoff.ts'
+import { RETRY_MS } from '../flow/retry-policies.ts'
 import type { Cancel } from '../ports/clock.ts'
 import { unpackBatches } from './batches.ts'
 import { partitionFor } from './hash.ts'
@@ -26,8 +27,6 @@ const LOAD_ATTEMPTS_MAX = 10
 /** Default wait of `awaitLoad`, below the request timeouts of clients, and its poll interval. */
 const LOAD_WAIT_MS = 5_000
 const LOAD_POLL_MS = 10
-/** Delay before the next load while the metadata names this broker but its epoch is not open. */
-const FENCED_RETRY_MS = 50
 
 /** Work on loaded partitions that must end before they open. */
 export interface Migration {
@@ -234,7 +233,7 @@ export class CoordinatorRuntime<State extends StateMachine> {
   /** Schedules a load. Until it starts, requests get `code`. */
   #reload(slot: Slot<State>, code: number): void {
     this.#drop(slot, code)
-    const ms = code === COORDINATOR_NOT_AVAILABLE ? this.#limits.reloadDelayMs : FENCED_RETRY_MS
+    const ms = code === COORDINATOR_NOT_AVAILABLE ? this.#limits.reloadDelayMs : RETRY_MS.request
     slot.retry = { code, cancel: this.#ports.clock.after(ms, () => void this.#load(slot)) }
   }
 

@@ -3,6 +3,7 @@
 // files, one read at a time.
 import { OperatingError } from '../base/errors.ts'
 import { KiB, offset } from '../base/units.ts'
+import { RETRY_MS } from '../flow/retry-policies.ts'
 import type { LogRead } from '../log/cache/log-read.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
@@ -15,8 +16,6 @@ import type { Sleeper } from './transport/pacing.ts'
 
 /** Bytes that one stream may send before the others get their turn. */
 const PORTION_BYTES = 512 * KiB
-/** Delay after a failed read. */
-const RETRY_MS = 1000
 /** A stream that lags and sends nothing for this long no longer delays a purge. */
 const STUCK_MS = 60_000
 /** Maximum number of unacknowledged lag samples. */
@@ -206,7 +205,7 @@ export class Feed implements Source, Sleeper {
   #readFailed(error: unknown): undefined {
     const { core, log, host } = this.#origin
     if (!this.isCurrent || this.stream.end < core.log.localStart) return
-    this.#retryAtMs = host.store.clock.monotonicMs() + RETRY_MS
+    this.#retryAtMs = host.store.clock.monotonicMs() + RETRY_MS.step
     host.store.reportReadError(error, log.identity, this.stream.end)
   }
 }

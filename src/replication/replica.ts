@@ -6,6 +6,7 @@ import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { FormatError, asError, isClosed } from '../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../base/units.ts'
+import { RETRY_MS } from '../flow/retry-policies.ts'
 import type { LogListener, PartitionLog } from '../log/partition/partition-log.ts'
 import { PartitionReader } from '../log/partition/partition-reader.ts'
 import type { PartitionIdentity } from '../log/store/log-host.ts'
@@ -24,8 +25,6 @@ import { ReplicaLog } from './replica-log.ts'
 import { isSeeded } from './repair/seed.ts'
 import type { LinkedEndpoint } from './transport/links.ts'
 
-/** Delay after a failed truncation or reset, and after a refused batch. */
-const RETRY_MS = 1000
 const ARCHIVE_WAIT_MS = 100
 const ARCHIVE_WAITS_MAX = 20
 const NO_REPLICAS: readonly number[] = []
@@ -219,7 +218,7 @@ export class Replica implements LinkedEndpoint, LogListener {
       host.telemetry.log('warn', 'a replicated batch was refused', fields)
     this.#refusedAt = log.nextOffset
     events.refuse(core)
-    host.store.clock.after(RETRY_MS, () => {
+    host.store.clock.after(RETRY_MS.step, () => {
       if (this.isClosed || core.state.inbound !== null || hasStarted(core.state)) return
       this.connect(this.placement.leader)
       this.#update()
@@ -257,7 +256,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     locating?.then(retry, (error: unknown) => {
       if (this.isClosed) return
       store.reportReadError(error, this.identity, this.log.localStart)
-      store.clock.after(RETRY_MS, retry)
+      store.clock.after(RETRY_MS.step, retry)
     })
     return locating !== null
   }
@@ -407,7 +406,7 @@ export class Replica implements LinkedEndpoint, LogListener {
         if (!this.#isFailing && !isClosed(error))
           this.host.telemetry.log('warn', 'cannot update a replica', fields)
         events.fail(this.core)
-        this.#cancelRetry = this.host.store.clock.after(RETRY_MS, () => this.#resume(false))
+        this.#cancelRetry = this.host.store.clock.after(RETRY_MS.step, () => this.#resume(false))
       },
     )
   }

@@ -2,10 +2,9 @@
 import { asError } from '../base/errors.ts'
 import { backoffMs } from '../flow/backoff.ts'
 import type { FailureLog } from '../flow/failure-log.ts'
+import { ARCHIVE_RETRY } from '../flow/retry-policies.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
-
-const BACKOFF = { firstMs: 1_000, waitMsMax: 60_000 }
 
 /** A task or claim that is retried after a failure. */
 export interface Retryable {
@@ -64,7 +63,8 @@ export class FailureBackoff {
     const { clock, failureLog } = this.#deps
     this.#failures.value++
     const failures = (this.#states.get(subject)?.failures ?? 0) + 1
-    const waitMs = BACKOFF.firstMs + backoffMs(failures, BACKOFF, () => this.#deps.random())
+    const waitMs =
+      ARCHIVE_RETRY.firstMs + backoffMs(failures, ARCHIVE_RETRY, () => this.#deps.random())
     failureLog.report(subject, error, fields)
     const { message } = error
     this.#states.set(subject, { failures, untilMs: clock.monotonicMs() + waitMs, message })
@@ -72,7 +72,7 @@ export class FailureBackoff {
 
   /** Delays the next attempt by the longest backoff, without reporting a failure. */
   postpone(subject: Retryable, { message }: Error): void {
-    const untilMs = this.#deps.clock.monotonicMs() + BACKOFF.waitMsMax
+    const untilMs = this.#deps.clock.monotonicMs() + ARCHIVE_RETRY.waitMsMax
     this.#states.set(subject, { failures: 0, untilMs, message })
   }
 

@@ -3,6 +3,7 @@
 // removed or another process has taken its id.
 import { OperatingError, asError } from '../../base/errors.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Address } from '../../ports/network.ts'
 import type { BrokerRegistration } from '../decide/brokers.ts'
 import { SUPPORTED_FEATURES } from '../decide/features.ts'
@@ -13,8 +14,6 @@ import type { Forwarder } from './forward/forwarder.ts'
 import { isTransient } from './forward/forwarder.ts'
 import type { Quorum } from './quorum.ts'
 import { isMiss, reachAdvice } from './reach.ts'
-
-const RETRY_MS = 250
 
 /** How clients reach a broker, and where it stands. */
 export interface BrokerProfile extends Pick<BrokerRegistration, 'endpoints' | 'rack' | 'host'> {
@@ -138,7 +137,7 @@ export class Registration {
         const advice = isMissed && { advice: reachAdvice(this.#context, this.#book.self) }
         telemetry.log('warn', 'cannot register with the controller', { reason, ...advice })
       }
-      await sleep(clock, RETRY_MS, signal)
+      await sleep(clock, RETRY_MS.start, signal)
     }
   }
 }

@@ -4,6 +4,7 @@
 // A checkpoint costs one sync per partition, however little data it covers. With few partitions it
 // runs early, which keeps the journal small and hot. With many it waits for more data per sync.
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Ledger } from '../ledger/ledger.ts'
 import type { Journal, JournalFile, JournalOptions, JournalOwner } from './journal.ts'
@@ -13,7 +14,6 @@ import { MiB } from '../../base/units.ts'
 const SYNC_CONCURRENCY = 4
 /** Journal bytes to accumulate per partition sync before a checkpoint is due. */
 const JOURNAL_BYTES_PER_SYNC = MiB / 2
-const RETRY_MS = 500
 
 /** Runs checkpoints, one at a time. */
 export class Checkpointer {
@@ -48,7 +48,7 @@ export class Checkpointer {
         this.#running = null
         this.#onFailure(error)
         if (!this.#stopped) {
-          this.#cancelRetry = this.#clock.after(RETRY_MS, () => this.run(journal, options))
+          this.#cancelRetry = this.#clock.after(RETRY_MS.write, () => this.run(journal, options))
         }
       },
     )

@@ -10,6 +10,7 @@ import { KiB } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { parentDirectory } from '../../flow/whole-file.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -52,8 +53,6 @@ import type { SegmentBytes } from '../cache/segment-bytes.ts'
 const CLOSE_CONCURRENCY = 16
 /** Maximum number of truncations that are prepared concurrently. A log queues at most one. */
 const TRUNCATION_CONCURRENCY = 32
-/** Delay before a truncation or removal retries a write. */
-const RETRY_MS = 250
 /** Default of `LogStoreOptions.stopFileThreshold`. */
 const STOP_FILE_THRESHOLD = 256
 /** Default of `LogStoreOptions.largeCommitBytes`. */
@@ -426,7 +425,7 @@ export class LogStore implements LogHost {
         else if (attempt === 0)
           this.#telemetry.log('warn', 'truncation delayed', { error: String(error) })
       }
-      await sleep(this.clock, RETRY_MS)
+      await sleep(this.clock, RETRY_MS.start)
       if (this.stopped || owner?.closed === true) {
         throw new OperatingError('closed', 'Cannot change a log: it is closed')
       }

@@ -2,12 +2,11 @@
 // The checks bypass the hedging and other layers in ../store, so they observe the store's real
 // behaviour.
 import { OperatingError } from '../../base/errors.ts'
-import { backoffMs, sleep } from '../../flow/backoff.ts'
+import { isRetry, withRetries } from '../../flow/backoff.ts'
+import { BUCKET_RETRY } from '../../flow/retry-policies.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ListedObject, ObjectStore, StoreCall } from '../../ports/object-store.ts'
 
-const ATTEMPTS = 4
-const BACKOFF = { firstMs: 500, waitMsMax: 2000 }
 const LIST_MS = 30_000
 /** Stops a listing whose pages never end. A probe writes far fewer keys. */
 const KEYS_MAX = 1_000
@@ -47,20 +46,14 @@ export async function withTimeout<T>(
 }
 
 /** Runs `task` with a timeout per attempt, and retries `retry` errors with backoff. */
-export async function withRetry<T>(
+export function withRetry<T>(
   context: Pick<ProbeContext, 'clock' | 'stopped'>,
   limitMs: number,
   task: (call: StoreCall) => Promise<T>,
 ): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await withTimeout(context, limitMs, task)
-    } catch (error) {
-      const isBusy = error instanceof OperatingError && error.kind === 'retry'
-      if (!isBusy || attempt === ATTEMPTS || context.stopped.aborted) throw error
-    }
-    await sleep(context.clock, backoffMs(attempt, BACKOFF))
-  }
+  const isRetryable = (error: unknown): boolean => isRetry(error) && !context.stopped.aborted
+  const call = { clock: context.clock, attemptsMax: 4, isRetryable }
+  return withRetries(call, BUCKET_RETRY, () => withTimeout(context, limitMs, task))
 }
 
 /** Lists the objects under `prefix` in the store's order, `limit` per page. */

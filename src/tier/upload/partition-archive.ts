@@ -10,6 +10,7 @@ import { hex } from '../../base/bytes.ts'
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { LeaderEpoch } from '../../base/units.ts'
+import { RACE_ATTEMPTS_MAX } from '../../flow/retry-policies.ts'
 import { voidFrom, type Rewind } from '../../log/truncation/rewind.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore, ObjectToken } from '../../ports/object-store.ts'
@@ -66,9 +67,6 @@ export const staleCopy = ({ topicName, partition }: ArchiveOwner, store: ObjectS
     `Cannot archive ${topicName}-${partition} to ${store.traits.url}: the copy is older than the ` +
       'archive; complete it with "stratalog tier mirror --store URL --to URL"',
   )
-
-/** Compare-and-swap attempts before a change fails with `retry`. */
-const ATTEMPTS_MAX = 8
 
 /** A head and its version token. */
 interface KnownHead {
@@ -173,7 +171,7 @@ export class PartitionArchive {
     assert(old.base === entry.base && old.end === entry.end, 'A replacement has the same offsets')
     const isOld = ({ nonce, base }: SegmentEntry): boolean =>
       nonce === old.nonce && base === old.base
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
       const current = await this.load()
       const ref = current.entries.some(isOld)
         ? null
@@ -205,7 +203,7 @@ export class PartitionArchive {
   #conflictError(): OperatingError {
     return new OperatingError(
       'retry',
-      `Cannot replace ${headKey(this.owner)}: the write conflicted ${ATTEMPTS_MAX} times`,
+      `Cannot replace ${headKey(this.owner)}: the write conflicted ${RACE_ATTEMPTS_MAX} times`,
     )
   }
 
@@ -213,7 +211,7 @@ export class PartitionArchive {
     apply: (manifest: Manifest) => Manifest | null,
     overwriteOlderGeneration: boolean,
   ): Promise<Manifest> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
       const { manifest, token } = await this.#currentHead()
       const isEarlier = overwriteOlderGeneration && manifest.generation < this.#generation
       if (!isEarlier) this.#checkFence(manifest)
@@ -331,7 +329,7 @@ export class PartitionArchive {
 
   /** Reads the head. It first applies the rewinds, so no caller sees or keeps void records. */
   async #read(): Promise<KnownHead> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
       const head = await this.#get()
       const { manifest } = head
       // One of our own writes completed during this read, so the result is stale.

@@ -9,6 +9,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import { MiB, leaderEpoch, offset } from '../../../base/units.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
+import { RACE_ATTEMPTS_MAX } from '../../../flow/retry-policies.ts'
 import { PartitionState } from '../../../log/state/partition-state.ts'
 import { voidFrom, type Rewind } from '../../../log/truncation/rewind.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
@@ -65,8 +66,6 @@ type Keep = (
 const READS_MAX = 16
 const PARTITIONS_MAX = 8
 const PAGES_BYTES = 16 * MiB
-/** Attempts before a restore gives up racing a leader of the old life. */
-const ATTEMPTS_MAX = 8
 
 const highest = ({ pieces }: Tail, field: 'epoch' | 'atMs'): number =>
   pieces.reduce((most, piece) => Math.max(most, piece[field]), 0)
@@ -159,7 +158,7 @@ export class Tails {
     return forEachConcurrent(this.#tails.values(), PARTITIONS_MAX, async (tail) => {
       const failure = (reason: string): OperatingError =>
         new OperatingError('retry', `Cannot restore ${tail.topicName}-${tail.partition}: ${reason}`)
-      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
         const { before, after } = await this.#extendCurrent(tail, keep)
         if (archiveEnd(after) < (tail.plannedEnd ?? 0))
           throw failure('its order has changed since the plan; restore into an empty directory')

@@ -11,6 +11,7 @@ import type { NewTopic } from '../../../cluster/decide/topics.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import { isHiddenTopic, validateTopicName } from '../../../cluster/topic-name.ts'
 import type { Settings } from '../../../config/settings.ts'
+import { RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import { shortened } from '../../../security/acl/denial-log.ts'
@@ -22,9 +23,6 @@ import type { GroupType, Refusal } from '../core/modern/types.ts'
 import { StreamsGroup, type Reply } from '../core/streams/group.ts'
 import { checkHeartbeat, type Heartbeat } from '../core/streams/request.ts'
 import { StatusCode, summary, topicsOf } from '../core/streams/topology.ts'
-
-/** The pause between two attempts to create the same topics. */
-const RETRY_MS = 5000
 
 /** A caller with the components that its heartbeat uses. */
 export interface Caller {
@@ -119,7 +117,7 @@ function create(caller: Caller, topics: readonly TopicInfo[]): string {
   })
   background(
     'create internal topics',
-    work.finally(() => (creation.retryAtMs = clock.monotonicMs() + RETRY_MS)),
+    work.finally(() => (creation.retryAtMs = clock.monotonicMs() + RETRY_MS.open)),
   )
   return creation.failure
 }

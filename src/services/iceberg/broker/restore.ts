@@ -10,6 +10,7 @@ import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../../../clu
 import type { MetadataRecord } from '../../../cluster/records.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
+import { RACE_ATTEMPTS_MAX } from '../../../flow/retry-policies.ts'
 import type { RecordTools } from '../../../record/section.ts'
 import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { headKey } from '../../../tier/keys.ts'
@@ -37,8 +38,6 @@ type EndOf = (topicId: string, partition: number) => RestoredEnd | undefined
 
 /** Each topic holds one data file in memory. */
 const TOPICS_MAX = 4
-/** A writer of the old life can win the race for the head and for each hint once. */
-const ATTEMPTS_MAX = 8
 
 /**
  * Rolls back the tables of all topics that keep their id. `endOf` returns undefined for the
@@ -136,7 +135,7 @@ async function attempt(
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error
       if (error.kind === 'corrupt') return error.message
-      if (error.kind !== 'fenced' || attempts === ATTEMPTS_MAX) throw error
+      if (error.kind !== 'fenced' || attempts === RACE_ATTEMPTS_MAX) throw error
     }
   }
 }

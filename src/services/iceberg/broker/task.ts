@@ -10,6 +10,7 @@ import type { TopicImage } from '../../../cluster/image.ts'
 import type { IcebergSettings } from '../../../config/topic-values.ts'
 import { backoffMs, sleep } from '../../../flow/backoff.ts'
 import type { FailureLog } from '../../../flow/failure-log.ts'
+import { COMMIT_RETRY, RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Semaphore } from '../../../flow/semaphore.ts'
 import type { Counter } from '../../../ports/telemetry.ts'
 import { sumOf } from '../core/format/manifest.ts'
@@ -31,10 +32,6 @@ import { Placement } from './placement.ts'
 import { PASS_BYTES, TopicRecords } from './records.ts'
 import { Upkeep } from './upkeep.ts'
 
-/** The pause after a failure. Its maximum bounds the delay after an outage. */
-const BACKOFF = { firstMs: 500, waitMsMax: 30_000 }
-/** The pause before a partition that could not be read is tried again. */
-const RETRY_MS = 5_000
 /** The pause before a stopped rebuild checks whether the cause is gone. */
 const STOPPED_MS = 60_000
 /** The pause before a mirror asks again whether its schemas have arrived. */
@@ -159,7 +156,7 @@ export class TableTask {
           this.progress = 'stopped, because it cannot compare a damaged table'
         this.error = `Cannot update the Iceberg table: ${asError(error).message}`
         if (this.#nowMs - goodMs > QUIET_MS) failures.report(this, error, this.#fields)
-        waitMs = backoffMs(++failed, BACKOFF)
+        waitMs = backoffMs(++failed, COMMIT_RETRY)
       }
       if (!isOver()) await sleep(ports.clock, waitMs, this.#pause.signal).catch(() => undefined)
     }
@@ -227,7 +224,7 @@ export class TableTask {
         hasMore = await this.#upkeep.step(writer, writerDeps, { ...values, starts, maySweep })
     }
     await this.#placement.clean(values.snapshotRetentionMs)
-    const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS
+    const stagedMs = (this.#stagedRecords.failure ?? this.#stopped) === null ? 0 : RETRY_MS.open
     const nextMs = this.#arrivals.isWaiting ? ARRIVAL_MS : this.#dueMs(values) - this.#nowMs
     const dueMs = writer.isBroken ? Infinity : nextMs
     const waitMs = Math.min(hasMore ? 0 : dueMs, writer.staged === null ? Infinity : stagedMs)
@@ -357,7 +354,7 @@ export class TableTask {
 
   /** A busy topic commits early, so that the last record of an interval does not wait for long. */
   #dueMs({ commitMs }: IcebergSettings): number {
-    const retryMs = this.#records.failure === null ? Infinity : RETRY_MS
+    const retryMs = this.#records.failure === null ? Infinity : RETRY_MS.open
     return this.#passMs + Math.min(commitMs, this.#fillMs, retryMs)
   }
 

@@ -11,6 +11,7 @@
 import { must } from '../../../base/assert.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../../base/units.ts'
+import { RACE_ATTEMPTS_MAX } from '../../../flow/retry-policies.ts'
 import { Directories } from '../../../log/store/directories.ts'
 import { partitionDirectory, type PartitionIdentity } from '../../../log/store/log-host.ts'
 import { saveLogStart } from '../../../log/partition/log-start.ts'
@@ -108,8 +109,6 @@ export interface PlannedPartition {
 }
 
 const PAGES_BYTES = 1 << 24
-/** Attempts before a restore gives up racing a leader of the old life. */
-const ATTEMPTS_MAX = 8
 
 /** Restores a partition. Returns null if it has no manifest. */
 export async function restorePartition(
@@ -186,7 +185,7 @@ async function takeOver(
   const deps = { store, crypto, pages, generation: () => generation }
   const writer = { ...owner, epoch }
   const archive = new PartitionArchive(deps, writer)
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+  for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
     const before = await archive.load()
     const noted = await ports.notes?.read(before.entries.at(-1)?.nonce ?? '')
     if (noted) return complete({ ...ports, pages }, before, noted)

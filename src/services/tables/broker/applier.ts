@@ -8,6 +8,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../../base/errors.ts'
 import { KiB, offset } from '../../../base/units.ts'
+import { RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Cancel } from '../../../ports/clock.ts'
 import type { Replica } from '../../../replication/replica.ts'
 import { Waiters } from '../../../replication/waiters.ts'
@@ -19,8 +20,7 @@ import type { TableMetrics } from './metrics.ts'
 const UPDATE_BYTES = 256 * KiB
 /** How long records gather while no reader waits. */
 const GATHER_MS = 100
-/** The delay after a failure, and the interval of deadline checks. */
-const RETRY_MS = 1000
+/** The interval of deadline checks. */
 const CHECK_MS = 50
 /** An index that has failed for this long no longer delays a purge. */
 const STUCK_MS = 60_000
@@ -203,7 +203,7 @@ export class Applier {
           telemetry.log('warn', 'cannot update a table index', this.#fields(reason))
         this.failure = { reason, sinceMs: this.failure?.sinceMs ?? clock.monotonicMs() }
         if (isDamage(error) && this.#index !== null) this.rebuild(reason)
-        await this.#pause(RETRY_MS, () => false)
+        await this.#pause(RETRY_MS.step, () => false)
       }
     }
     this.#waiters.fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)

@@ -11,6 +11,7 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
 import type { StateMachine } from '../../../coordinator/options.ts'
 import type { Writer } from '../../../coordinator/writer.ts'
+import { RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
 import { checkChange } from './invariants.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
@@ -28,8 +29,6 @@ const HOLD_MS = 1000
  * a new coordinator only writes the markers again.
  */
 const COMPLETION_DELAY_MS = 100
-/** Delay before a timeout is tried again. */
-const RETRY_MS = 1000
 /** The memory of an id beyond the size of its record, roughly. */
 const ENTRY_BYTES = 300
 /** Maximum size of a record. It bounds the partitions of one transaction. */
@@ -320,7 +319,7 @@ export class Shard implements StateMachine {
         state !== undefined && isDue() ? transitions.timeOut(state, context) : NONE,
       )
       if (typeof outcome !== 'number') this.#ports.report('timeout', id)
-      else if (isDue()) this.#arm(id, RETRY_MS)
+      else if (isDue()) this.#arm(id, RETRY_MS.step)
     }
     const cancel = this.#ports.clock.after(delayMs, () => this.#ports.background(abort()))
     this.#active.set(id, cancel)

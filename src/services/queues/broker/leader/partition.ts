@@ -19,6 +19,7 @@ import type { GroupSettings } from '../../../../config/resources/group-values.ts
 import type { TopicSettings } from '../../../../config/topic-values.ts'
 import { backoffMs, sleep } from '../../../../flow/backoff.ts'
 import type { FailureLog } from '../../../../flow/failure-log.ts'
+import { SERVICE_RETRY } from '../../../../flow/retry-policies.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import type { Counter } from '../../../../ports/telemetry.ts'
 import type { Isolation, Partition } from '../../../../replication/partition.ts'
@@ -42,7 +43,6 @@ import type { Verdict } from './deliverer.ts'
 import { FateLog } from './fates.ts'
 import { ReadAhead } from './read-ahead.ts'
 
-const BACKOFF = { firstMs: 100, waitMsMax: 2000 }
 /** A broker without a lease trusts a confirmation of its leadership for this long. */
 const CONFIRMED_MS = 250
 /** Stored delays end at multiples of this. The jitter between two clocks would split runs. */
@@ -552,6 +552,8 @@ export class QueuePartition {
   /** Closing ends the delay. */
   #backOff(failures: number): Promise<void> {
     const { clock } = this.#deps.ports
-    return sleep(clock, backoffMs(failures, BACKOFF), this.#closing.signal).catch(() => undefined)
+    return sleep(clock, backoffMs(failures, SERVICE_RETRY), this.#closing.signal).catch(
+      () => undefined,
+    )
   }
 }

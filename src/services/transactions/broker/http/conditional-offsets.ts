@@ -5,6 +5,7 @@
 // The group's coordinator checks the condition and writes the offsets in one turn.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { backoffMs, sleep } from '../../../../flow/backoff.ts'
+import { TURN_RETRY } from '../../../../flow/retry-policies.ts'
 import type { GroupOffset } from '../../../../ports/upstream.ts'
 import { Groups, groupError, type GroupsDeps } from '../../../groups/broker/upstream.ts'
 import { commitInTransaction, fetchOffsets } from '../../../groups/core/offset-service.ts'
@@ -16,7 +17,6 @@ import { COMMIT_IF, type Commit } from './methods.ts'
 
 /** How long a commit waits for the outcome of another transaction with the same partitions. */
 const PENDING_WAIT_MS = 3_000
-const BACKOFF = { firstMs: 2, waitMsMax: 100 }
 const OUTSIDER = { memberId: '', instanceId: null }
 const { NONE, UNSTABLE_OFFSET_COMMIT } = ErrorCode
 
@@ -67,7 +67,7 @@ export class ConditionalOffsets {
       if (typeof outcome !== 'number') return outcome
       if (outcome !== UNSTABLE_OFFSET_COMMIT || clock.monotonicMs() > untilMs)
         throw groupError(outcome)
-      await sleep(clock, backoffMs(attempt, BACKOFF))
+      await sleep(clock, backoffMs(attempt, TURN_RETRY))
     }
   }
 

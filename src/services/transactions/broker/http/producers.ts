@@ -7,6 +7,7 @@
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { backoffMs } from '../../../../flow/backoff.ts'
+import { CLIENT_RETRY } from '../../../../flow/retry-policies.ts'
 import type { Session } from '../methods.ts'
 import type { ConditionalOffsetsDeps } from './conditional-offsets.ts'
 
@@ -16,7 +17,6 @@ export const RUNNING_MAX = 16
 const IDS_MAX = 64
 /** The coordinator aborts a transaction after this time, if no runner has ended it. */
 const TIMEOUT_MS = 10_000
-const BACKOFF = { firstMs: 50, waitMsMax: 1_000 }
 
 /** A transactional id. */
 export interface Producer {
@@ -85,7 +85,7 @@ export class Producers {
         this.release(producer, session)
         return
       }
-      const untilMs = clock.monotonicMs() + backoffMs(attempt, BACKOFF)
+      const untilMs = clock.monotonicMs() + backoffMs(attempt, CLIENT_RETRY)
       await log.waits.until(untilMs, undefined, () => () => undefined)
     }
   }
