@@ -3,7 +3,9 @@
 //
 // A checkpoint costs one sync per partition, however little data it covers. With few partitions it
 // runs early, which keeps the journal small and hot. With many it waits for more data per sync.
+import { must } from '../../base/assert.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { AT_ONCE, Loop } from '../../flow/loop.ts'
 import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Ledger } from '../ledger/ledger.ts'
@@ -17,41 +19,28 @@ const JOURNAL_BYTES_PER_SYNC = MiB / 2
 
 /** Runs checkpoints, one at a time. */
 export class Checkpointer {
-  readonly #clock: Clock
   readonly #ledger: Ledger
-  readonly #onFailure: (error: unknown) => void
-  #running: Promise<void> | null = null
-  #stopped = false
-  #cancelRetry: () => void = () => undefined
+  readonly #loop: Loop
+  /** The arguments of the last `run` that found a checkpoint due. */
+  #due: { readonly journal: Journal; readonly options: JournalOptions } | null = null
 
   constructor(deps: {
     readonly clock: Clock
     readonly ledger: Ledger
     readonly onFailure: (error: unknown) => void
   }) {
-    this.#clock = deps.clock
     this.#ledger = deps.ledger
-    this.#onFailure = deps.onFailure
+    this.#loop = new Loop(
+      { clock: deps.clock, background: (_, work) => void work.catch(deps.onFailure) },
+      { name: 'checkpoint', round: () => this.#checkpoint(), pauseMs: () => this.#pauseMs() },
+    )
   }
 
   /** Starts a checkpoint if one is due and none is running. */
   run(journal: Journal, options: JournalOptions): void {
-    if (this.#running !== null || this.#stopped) return
-    const oldest = journal.full[0]
-    if (oldest === undefined || !isDue(journal, oldest, options)) return
-    this.#running = this.#checkpoint(journal, options).then(
-      () => {
-        this.#running = null
-        this.run(journal, options)
-      },
-      (error: unknown) => {
-        this.#running = null
-        this.#onFailure(error)
-        if (!this.#stopped) {
-          this.#cancelRetry = this.#clock.after(RETRY_MS.write, () => this.run(journal, options))
-        }
-      },
-    )
+    if (dueFile(journal, options) === null) return
+    this.#due = { journal, options }
+    this.#loop.start(AT_ONCE)
   }
 
   /** Removes a deleted partition from the owners of all journal files. */
@@ -60,26 +49,35 @@ export class Checkpointer {
   }
 
   /** Waits for the running checkpoint and prevents new ones. */
-  async stop(): Promise<void> {
-    this.#stopped = true
-    this.#cancelRetry()
-    await this.#running
+  stop(): Promise<void> {
+    return this.#loop.close()
   }
 
-  async #checkpoint(journal: Journal, options: JournalOptions): Promise<void> {
+  #pauseMs(): number {
+    if (this.#loop.failures > 0) return RETRY_MS.write
+    return this.#due && dueFile(this.#due.journal, this.#due.options) ? AT_ONCE : Infinity
+  }
+
+  async #checkpoint(): Promise<void> {
+    const { journal, options } = must(this.#due, 'A checkpoint was due')
     for (;;) {
-      const file = journal.full[0]
-      if (file === undefined || this.#stopped || !isDue(journal, file, options)) return
+      const file = dueFile(journal, options)
+      if (file === null || this.#loop.isClosed) return
       const owners = [...file.owners].filter(([owner, end]) => owner.persistedEnd < end)
       await forEachConcurrent(owners, SYNC_CONCURRENCY, async ([owner, end]) => {
-        if (this.#stopped) return
+        if (this.#loop.isClosed) return
         if (file.owners.has(owner) && owner.persistedEnd < end) await owner.persist()
       })
-      if (this.#stopped) return
+      if (this.#loop.isClosed) return
       await this.#ledger.save()
       await journal.release(file)
     }
   }
+}
+
+function dueFile(journal: Journal, options: JournalOptions): JournalFile | null {
+  const oldest = journal.full[0]
+  return oldest !== undefined && isDue(journal, oldest, options) ? oldest : null
 }
 
 /** Whether the oldest file should be checkpointed now. */
