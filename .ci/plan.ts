@@ -1,9 +1,10 @@
 // Chooses the lanes of a CI run, because all of them together take longer than CI may.
 // `node .ci/plan.ts SECONDS [LANE...]` prints a line for each lane, the most urgent first:
 //
-//   LANE <tab> QUEUE <tab> SECONDS <tab> chosen, spare or off <tab> REASON <tab> COMMAND
+//   LANE <tab> QUEUE <tab> SECONDS <tab> always, chosen, spare or off <tab> REASON <tab> COMMAND
 //
-// The chosen lanes fit into SECONDS. .ci/run starts a spare lane only if time is left.
+// Some lanes always run. The chosen ones fit into what they leave of SECONDS. .ci/run starts a
+// spare lane only if time is left.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { globSync, readFileSync } from 'node:fs'
@@ -22,6 +23,8 @@ export interface Lane {
   readonly name: string
   readonly queue: keyof typeof WIDTHS
   readonly seconds: number
+  /** Runs the lane whatever the time. */
+  readonly isAlways: boolean
   /** Keeps the lane out of the rotation. */
   readonly needsChange: boolean
   readonly words: readonly string[]
@@ -31,7 +34,7 @@ export interface Lane {
 /** The decision on one lane. */
 export interface Choice {
   readonly lane: Lane
-  readonly state: 'chosen' | 'spare' | 'off'
+  readonly state: 'always' | 'chosen' | 'spare' | 'off'
   readonly reason: string
 }
 
@@ -46,9 +49,11 @@ export function parseLanes(table: string, names: readonly string[]): Lane[] {
       throw new Error(`Cannot read this row of .ci/lanes: ${row}`)
     }
     const paths = [`test/lanes/${name}`, ...rest.flat()]
-    const words = tail.filter((word) => word !== 'if-changed')
+    const words = tail.filter((word) => word !== 'always' && word !== 'if-changed')
     const timing = { queue: queue as Lane['queue'], seconds: Number(seconds) }
-    lanes.set(name, { name, ...timing, needsChange: words.length < tail.length, words, paths })
+    const isAlways = queue === 'background' || tail.includes('always')
+    const needsChange = tail.includes('if-changed')
+    lanes.set(name, { name, ...timing, isAlways, needsChange, words, paths })
   }
   return [...lanes.values()]
 }
@@ -62,14 +67,22 @@ function costOf(...lanes: readonly Lane[]): number {
   return lanes.reduce((sum, { seconds, queue }) => sum + seconds / WIDTHS[queue], 0)
 }
 
-/** Returns the most that the lanes take in any order: the longest shared lane may start last. */
+/**
+ * Returns the most that the lanes take. The shared lanes that always run start first and together.
+ * The longest of the others may start last.
+ */
 function secondsOf(lanes: readonly Lane[]): number {
-  const shared = lanes.filter(({ queue }) => queue === 'shared').map(({ seconds }) => seconds)
-  return costOf(...lanes) + Math.max(0, ...shared) * (1 - 1 / WIDTHS.shared)
+  const shared = lanes.filter(({ queue }) => queue === 'shared')
+  const longest = (isAlways: boolean): number =>
+    Math.max(0, ...shared.map((lane) => (lane.isAlways === isAlways ? lane.seconds : 0)))
+  const lastEnd = costOf(...shared) + longest(false) * (1 - 1 / WIDTHS.shared)
+  return (
+    Math.max(longest(true), lastEnd) + costOf(...lanes.filter(({ queue }) => queue === 'alone'))
+  )
 }
 
 /**
- * Fills the budget in three steps:
+ * Reserves the time of the lanes that always run, and fills the rest of the budget in three steps:
  *
  * 1. The lanes whose files have changed, if they all fit.
  * 2. The lane whose turn it is. `turn` in [0, 1) selects it. A lane's share of the turns is its
@@ -81,23 +94,23 @@ export function choose(
   { changed, turn, budgetSeconds }: { changed: string[]; turn: number; budgetSeconds: number },
 ): Choice[] {
   const changes = new Map(all.map((lane) => [lane, changed.find((file) => owns(lane, file))]))
-  const lanes = all.filter((lane) => !lane.needsChange || changes.get(lane))
+  const always = all.filter((lane) => lane.isAlways).sort((a, b) => b.seconds - a.seconds)
+  const lanes = all.filter((lane) => !lane.isAlways && (!lane.needsChange || changes.get(lane)))
   const rank = (lane: Lane): number => costOf(lane) / (changes.get(lane) ? CHANGE_WEIGHT : 1)
   const ranked = lanes.toSorted((a, b) => rank(a) - rank(b))
   const touched = ranked.filter((lane) => changes.get(lane))
   let point = turn * costOf(...lanes)
   const due = lanes.filter((lane) => (point -= costOf(lane)) < 0).slice(0, 1)
-  const first = secondsOf(touched) <= budgetSeconds ? touched : []
+  const first = secondsOf([...always, ...touched]) <= budgetSeconds ? touched : []
 
-  const chosen: Lane[] = []
-  return [...new Set([...first, ...due, ...ranked, ...all])].map((lane) => {
+  const chosen = [...always]
+  return [...new Set([...always, ...first, ...due, ...ranked, ...all])].map((lane) => {
+    if (lane.isAlways) return { lane, state: 'always', reason: 'every run has it' }
     if (!lanes.includes(lane)) return { lane, state: 'off', reason: 'its files are unchanged' }
-    const isAlways = lane.queue === 'background'
-    const isChosen = isAlways || secondsOf([...chosen, lane]) <= budgetSeconds
+    const isChosen = secondsOf([...chosen, lane]) <= budgetSeconds
     if (isChosen) chosen.push(lane)
     const change = changes.get(lane)
     const reasons = [
-      isAlways && 'always',
       due.includes(lane) && 'its turn',
       change && `${change} changed`,
       !isChosen && 'it does not fit',

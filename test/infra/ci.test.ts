@@ -12,11 +12,11 @@ const LANES = readLanes()
 const EVERYTHING = LANES.flatMap(({ paths }) => paths)
 const TURNS = Array.from({ length: 400 }, (_, index) => index / 400)
 /** The time that a slow machine has left after the tests. */
-const SLOW_BUDGET_SECONDS = 1_200
+const SLOW_BUDGET_SECONDS = 1_250
 
 const chosen = (changed: string[], turn: number, budgetSeconds = SLOW_BUDGET_SECONDS): Lane[] =>
   choose(LANES, { changed, turn, budgetSeconds }).flatMap(({ lane, state }) =>
-    state === 'chosen' ? [lane] : [],
+    state === 'always' || state === 'chosen' ? [lane] : [],
   )
 const names = (lanes: readonly Lane[]): string[] => lanes.map(({ name }) => name)
 
@@ -49,7 +49,7 @@ describe('.ci/lanes', () => {
   })
 
   test('needs no row for a new lane', () => {
-    expect(parseLanes('# Note\na alone 9 N=1 x\n  b c\n  d\n', ['a', 'new'])).toMatchObject([
+    expect(parseLanes('# Note\na alone 9 always N=1 x\n  b c\n  d\n', ['a', 'new'])).toMatchObject([
       { queue: 'alone', seconds: 9, words: ['N=1', 'x'], paths: ['test/lanes/a', 'b', 'c', 'd'] },
       { name: 'new', queue: 'shared' },
     ])
@@ -76,15 +76,26 @@ describe.each([
     expect([...reached].sort()).toEqual(names(expected).sort())
   })
 
-  test('runs the simulations without any time', () => {
-    expect(names(chosen(changed, 0.5, -100))).toContain('simulator')
+  test('runs the simulations and the check of the workflow without any time', () => {
+    const lanes = names(chosen(changed, 0.5, -100))
+    expect(lanes).toEqual(expect.arrayContaining(['simulator', 'workflow']))
+  })
+
+  test.each([-100, 300, 1_200])('starts with Java, a cluster and librdkafka in %i s', (budget) => {
+    for (const turn of TURNS) {
+      const lanes = chosen(changed, turn, budget).filter(({ queue }) => queue !== 'background')
+      expect(names(lanes.slice(0, 3))).toEqual(['java', 'cluster', 'librdkafka'])
+    }
   })
 })
 
 test('choose() runs the lane of a changed file, whatever the turn', () => {
   const changed = ['infra/helm/values.yaml', 'terraform/aws-notes']
-  for (const turn of TURNS) expect(names(chosen(changed, turn))).toContain('helm')
-  expect(choose(LANES, { changed, turn: 0, budgetSeconds: 1_200 }).slice(0, 3)).toMatchObject([
+  // The two lanes take 1,200 seconds, after the 240 of those that always run.
+  const budgetSeconds = 1_440
+  for (const turn of TURNS) expect(names(chosen(changed, turn, budgetSeconds))).toContain('helm')
+  const choices = choose(LANES, { changed, turn: 0, budgetSeconds })
+  expect(choices.filter(({ state }) => state !== 'always').slice(0, 3)).toMatchObject([
     { lane: { name: 'operator' }, reason: 'infra/helm/values.yaml changed' },
     { lane: { name: 'helm' }, reason: 'infra/helm/values.yaml changed' },
     { reason: expect.stringContaining('its turn') },
@@ -113,9 +124,9 @@ test('changedFiles() covers the commits of a push, and needs no history', () => 
   expect(changedFiles(folder, 'HEAD~')).toEqual(['last'])
 })
 
-test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can end', () => {
-  const lanes = { quick: 'echo "$N passed, 0 failed, $1 skipped"', idle: '', broken: 'exit 3' }
-  const scripts = Object.entries({ ...lanes, virtual: '', held: '', long: '', longer: '' })
+/** Makes a repository with these rows and scripts of lanes. Returns a function that runs its CI. */
+function ciOf(table: string, lanes: Record<string, string>, budgetSeconds: number) {
+  const scripts = Object.entries(lanes)
   const folder = folderOf({
     ...Object.fromEntries(scripts.map(([name, text]) => [`test/lanes/${name}/run.sh`, text])),
     'test/lanes/support/install.sh': '',
@@ -124,12 +135,35 @@ test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can
     'node_modules/.bin/node': `#!/bin/sh\nexec '${process.execPath}' "$@"\n`,
     '.ci/run': fs.readFileSync(join(ROOT, '.ci/run'), 'utf8'),
     '.ci/plan.ts': fs.readFileSync(join(ROOT, '.ci/plan.ts'), 'utf8'),
-    '.ci/lanes': `quick shared 9 N=100 10\nidle alone 290\nvirtual background 9000
-long shared 950\nlonger alone 900000\nheld shared 9 if-changed\n`,
+    '.ci/lanes': table,
   })
-  const env = { PATH: `${folder}/bin:${process.env['PATH'] ?? ''}`, CI_BUDGET_SECONDS: '1200' }
-  const run = (...words: string[]) =>
+  const PATH = `${folder}/bin:${process.env['PATH'] ?? ''}`
+  const env = { PATH, CI_BUDGET_SECONDS: String(budgetSeconds) }
+  return (...words: string[]) =>
     spawnSync('bash', ['.ci/run', ...words], { cwd: folder, env, encoding: 'utf8' })
+}
+
+test.runIf(process.platform === 'linux')('.ci/run skips no lane that always runs', () => {
+  const rootless = 'echo "skip  needs root"; exit 77'
+  const table = 'kept shared 900 always\nstuck shared 9 always\nlate shared 9\n'
+  const run = ciOf(
+    table,
+    { kept: 'echo 7 passed, 0 failed, 0 skipped', stuck: rootless, late: '' },
+    0,
+  )
+  const { stdout, status } = run()
+  expect(status).toBe(1)
+  expect(stdout).toMatch(/^kept +\d+ +\d+ +7 +0 +0 *$/m)
+  expect(stdout).toMatch(/^stuck .* FAILED with exit code 77$/m)
+  expect(stdout).toMatch(/^late .* no time/m)
+  expect(ciOf('other shared 9', { other: rootless }, 0)('other').stdout).toMatch(/ 1 skipped\n$/)
+})
+
+test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can end', () => {
+  const lanes = { quick: 'echo "$N passed, 0 failed, $1 skipped"', idle: '', broken: 'exit 3' }
+  const table = `quick shared 9 N=100 10\nidle alone 290\nvirtual background 9000
+long shared 950\nlonger alone 900000\nheld shared 9 if-changed\n`
+  const run = ciOf(table, { ...lanes, virtual: '', held: '', long: '', longer: '' }, 1_200)
 
   const { stdout, status } = run()
   expect(status).toBe(1)
