@@ -1,3 +1,3 @@
 // The release version. It is a constant because built code cannot rely on finding package.json.
-/** Must equal the version in package.json. */
-export const VERSION = '0.3.0'
+/** Must equal the version in package.json. Between releases it is the next one with `-dev`. */
+export const VERSION = '0.5.0-dev'

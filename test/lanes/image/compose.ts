@@ -94,7 +94,7 @@ function publishPorts(): void {
 async function checkImage(): Promise<void> {
   const script = 'id -u; find /opt/stratalog -writable; stratalog --version'
   const output = await buildah('run', '--isolation=chroot', 'stratalog', 'sh', '-ec', script)
-  assert.match(output, /^10001\n.*\d+\.\d+\.\d+$/)
+  assert.match(output, /^10001\n.*\d+\.\d+\.\d+(-dev)?$/)
   ok('the image is built, and its user cannot change the program')
 
   const archive = exported('LANE_ARCHIVE')

@@ -17,7 +17,7 @@ source "$root/test/lanes/operator-build/install.sh"
 node infra/operator/build.ts "$WORK/context"
 release=72061b47
 if [[ " $* " = *' --full '* ]]; then
-  LANE_OLDER=${LANE_OLDER:-$(older_release "$release" 0.2.99)} || skip_lane 'cannot build the last release'
+  LANE_OLDER=${LANE_OLDER:-$(older_release "$release" 0.4.0)} || skip_lane 'cannot build the last release'
   export LANE_OLDER
   mkdir "$WORK/released" && git archive "$release" | tar -x -C "$WORK/released"
   for folder in . infra/operator; do ln -s "$root/$folder/node_modules" "$WORK/released/$folder"; done
