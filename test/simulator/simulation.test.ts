@@ -7,7 +7,7 @@ import { simulate } from './simulation.ts'
 const TIMEOUT_MS = 120_000
 
 test.each(['everything', 'power', 'moves', 'tier', 'damage', 'transactions'] as const)(
-  'A cluster keeps its invariants under the profile %s',
+  'A cluster keeps its invariants under the profile %s [J4]',
   async (profile) => {
     const { violation, counts } = await simulate(1, profile)
     expect(violation).toBeNull()

@@ -4,9 +4,10 @@ import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offset } from '../../../src/base/units.ts'
 import { SectionKind, sectionOf } from '../../../src/log/segment/segment-format.ts'
-import { Api } from '../../broker/requests.ts'
+import { isControl } from '../../../src/record/header.ts'
+import { Api, fetchBody } from '../../broker/requests.ts'
 import { succeeded } from '../../simulator/client.ts'
-import { encodeBatch } from '../../simulator/records.ts'
+import { decodeBatches, encodeBatch } from '../../simulator/records.ts'
 import { scenario, type ScenarioOptions } from '../scenario.ts'
 import { damageOf, healed, logOf, pathOf, restart } from '../segment-damage.ts'
 import { Model, SETTINGS } from './model.ts'
@@ -43,6 +44,25 @@ test(
     expect(await listOffset(model, -1)).toBe(6)
     await model.checkAll()
     expect(logOf(model.it, 2).state.producers.parts.open.spans).toEqual([])
+  }),
+)
+
+test(
+  '[F11] Each marker takes one offset, and a fetch returns it at both isolation levels',
+  plain({}, async (model) => {
+    const { cluster, topic, metadata } = model.it
+    await model.write(1)
+    await model.end(1, 'committed')
+    await model.write(1)
+    await model.end(1, 'aborted')
+    for (const isolationLevel of [0, 1]) {
+      const body = { ...fetchBody(topic, 0), isolationLevel }
+      const { responses } = await cluster.client.call(metadata.leader, Api.fetch, 16, body)
+      const { records, highWatermark } = succeeded(responses[0]?.partitions[0])
+      const markers = decodeBatches(records, 0, isControl).records
+      expect(markers.map((marker) => marker.offset)).toEqual([1, 3])
+      expect(highWatermark).toBe(4)
+    }
   }),
 )
 
