@@ -28,8 +28,8 @@ export const SETTINGS = {
   'group.initial.rebalance.delay.ms': '0',
 }
 
-/** The names of the golden files. */
-export const GOLDEN = ['stopped', 'killed'] as const
+/** The names of the golden files. Those without a version are of release 0.1.0. */
+export const GOLDEN = ['stopped', 'killed', 'killed-0.4.0'] as const
 
 /** The release reported fractions verbatim. Later versions format them as Kafka does. */
 const toCurrentFormat = (name: string, value: unknown): unknown =>

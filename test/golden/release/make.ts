@@ -1,7 +1,8 @@
 // Generates the golden data directories and buckets by running brokers from a release checkout:
 //
-//   node test/golden/release/make.ts CHECKOUT
+//   node test/golden/release/make.ts CHECKOUT [VERSION]
 //
+// With a version it generates only `killed-VERSION`. The files without one are of release 0.1.0.
 // `stopped` ends with SIGTERM. `killed` ends with SIGKILL and has acknowledged records in its
 // journal. It also ran once with an offsets.topic.num.partitions that differed from the topic.
 import { spawn } from 'node:child_process'
@@ -55,7 +56,7 @@ async function end({ child, client }: RunningBroker, signal: 'SIGTERM' | 'SIGKIL
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-async function make(name: 'stopped' | 'killed'): Promise<void> {
+async function make(name: 'stopped' | 'killed', suffix = ''): Promise<void> {
   const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
   fs.mkdirSync(path.join(root, 'bucket'))
   const groups: Ledger = {}
@@ -109,8 +110,9 @@ async function make(name: 'stopped' | 'killed'): Promise<void> {
     producer: { id, sequence: 1, offset },
   }
   await end(broker, name === 'killed' ? 'SIGKILL' : 'SIGTERM')
-  pack(root, state, path.join(here, `${name}.tar.gz`))
+  pack(root, state, path.join(here, `${name}${suffix}.tar.gz`))
 }
 
-await make('stopped')
-await make('killed')
+const version = process.argv[3]
+if (version === undefined) await make('stopped')
+await make('killed', version && `-${version}`)

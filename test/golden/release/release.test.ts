@@ -135,19 +135,25 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
       expect(batches.slice(0, back.length - 1)).toEqual(back.slice(0, -1))
     }
     // Offsets in restored topics survive. Topics that were not archived start after a gap.
-    const kept = (all: GroupOffsets): GroupOffsets =>
+    // Release 0.4.0 records moments, so the gap follows a known end, and groups return to the cut.
+    const hasCut = name === 'killed-0.4.0'
+    const afterGap = (text: string): unknown =>
+      hasCut ? expect.stringMatching(/^2000000000 /) : text.replace(/^\d+/, '1000000000')
+    const kept = (all: GroupOffsets): object =>
       Object.fromEntries(
         Object.entries(all).map(([group, offsets]) => [
           group,
           Object.fromEntries(
             Object.entries(offsets).map(([place, text]) => [
               place,
-              place.startsWith('tiered/') ? text : text.replace(/^\d+/, '1000000000'),
+              place.startsWith('tiered/') ? text : afterGap(text),
             ]),
           ),
         ]),
       )
     expect(await groupsOf(client, Object.keys(groups))).toEqual(kept(groups))
-    expect(await membersOf(client, Object.keys(members))).toEqual(members)
+    // A member would skip the records since the cut, so it must join again.
+    const emptied = Object.fromEntries(Object.keys(members).map((group) => [group, []]))
+    expect(await membersOf(client, Object.keys(members))).toEqual(hasCut ? emptied : members)
   })
 })
