@@ -18,6 +18,11 @@ export default defineConfig({
         include,
         isolate: !isShared(name),
         pool: 'forks',
+        // Node loads the sources itself, as in production. That saves Vite's transform, and its
+        // getter on each use of an import. Some long tests need Vite for mocks and mutants.
+        ...(name.startsWith('quick') && {
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+        }),
         // KafkaJS sets negative timeouts.
         execArgv: [
           ...(name === 'long-memory' ? [] : THROUGHPUT_FLAGS),

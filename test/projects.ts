@@ -20,10 +20,12 @@ const SEARCH = /\b(simulation|crash|model|chaos|fuzz|million|scale|agreement|fai
 /** A variable such as TABLE_SEEDS marks a file that runs a cluster for each of many seeds. */
 const SEEDS = /\b[A-Z]+_SEEDS\b/
 /** Other files that take several seconds each. */
-const SLOW = [
+export const SLOW: readonly string[] = [
   ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
-  ...['no-effect', 'restart-scenarios', 'skip', 'cut/restore', 'mirror/cluster', 'mirrors'],
-  ...['cut/return', 'docs/types'],
+  ...['no-effect', 'restart-scenarios', 'skip', 'mirror/cluster', 'mirrors', 'docs/types'],
+  ...['restore/restore', 'restore/return', 'histories/histories', 'moves/closing', 'moves/moves'],
+  ...['authorization/matrix', 'diskless/restore', 'iceberg/lifecycle', 'iceberg/versions'],
+  'store/retrying',
 ]
 /** The files that are quick although they need their own process. */
 export const SMOKE: readonly string[] = [

@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { SMOKE, partOf, projectFiles } from '../projects.ts'
+import { SLOW, SMOKE, partOf, projectFiles } from '../projects.ts'
 
 const cwd = join(import.meta.dirname, '../..')
 const PROJECTS = projectFiles()
@@ -22,6 +22,12 @@ test('every part of the product that has tests has quick ones', () => {
   expect(expected).toEqual(expect.arrayContaining(['cli', 'edge', 'services/tables']))
   const quick = new Set(filesOf('quick-').map(partOf))
   expect(expected.filter((part) => !quick.has(part))).toEqual([])
+})
+
+test('each name of a slow file still matches one', () => {
+  const files = filesOf('long-')
+  const isFound = (name: string) => files.some((file) => file.endsWith(`/${name}.test.ts`))
+  expect(SLOW.filter((name) => !isFound(name))).toEqual([])
 })
 
 test('the smoke tests exist, and stay few', () => {
