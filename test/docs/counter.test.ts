@@ -1,4 +1,4 @@
-// Runs the service of "Add a service" in docs/internals/contributing.md on a simulated cluster.
+// Runs the service of "Add a service" in docs/internals/extending.md on a simulated cluster.
 import { readFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
@@ -11,7 +11,7 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
 
 test('the page shows the code that runs here, in fewer than 80 lines', () => {
   const code = read('counter.ts')
-  expect(read('../../docs/internals/contributing.md')).toContain(`\`\`\`ts\n${code}\`\`\``)
+  expect(read('../../docs/internals/extending.md')).toContain(`\`\`\`ts\n${code}\`\`\``)
   expect(code.trimEnd().split('\n').length).toBeLessThan(80)
 })
 

@@ -16,7 +16,7 @@ const CONTEXTS: Readonly<Record<string, string>> = {
     import { readFileSync } from 'node:fs'
     import { Kafka } from 'kafkajs'
     declare const password: string`,
-  'docs/internals/contributing.md': `
+  'docs/internals/extending.md': `
     declare const broker: import('../../src/broker/broker.ts').Broker
     declare const identity: Parameters<typeof broker.security.guard.access>[0]`,
 }
