@@ -152,7 +152,7 @@ describe.each(GOLDEN)('a directory of the released version that was %s', (name) 
         ]),
       )
     expect(await groupsOf(client, Object.keys(groups))).toEqual(kept(groups))
-    // A member would skip the records since the cut, so it must join again.
+    // The members joined after the last commits, and so after the cut.
     const emptied = Object.fromEntries(Object.keys(members).map((group) => [group, []]))
     expect(await membersOf(client, Object.keys(members))).toEqual(hasCut ? emptied : members)
   })
