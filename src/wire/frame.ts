@@ -15,7 +15,7 @@ const FRAME_PREFIX_BYTES = 4
 
 /** The initial buffer size for a fragmented frame, used until its length is known. */
 const INITIAL_BUFFER_BYTES = 4096
-/** Frames up to this size are allocated in full as soon as their length is known. */
+/** By default, frames up to this size are allocated in full as soon as their length is known. */
 const PREALLOCATE_BYTES_MAX = 8 * 1024 * 1024
 /** Buffers up to this size may be socket chunks, so they are not recycled. */
 const CHUNK_BYTES_MAX = 64 * 1024
@@ -32,27 +32,44 @@ export function frameLength(bytes: Uint8Array, at: number, bytesMax: number): nu
   return length
 }
 
+/** The choices of a FrameAssembler. */
+export interface AssemblerOptions {
+  readonly preallocateBytesMax?: number | undefined
+  /** Whether a frame within one chunk is copied too, so that it outlives the chunk. */
+  readonly copiesAll?: boolean
+}
+
 /**
  * Reassembles frames from chunks. A frame within one chunk is delivered as a view of that chunk. A
- * fragmented frame is copied into a buffer. Above `PREALLOCATE_BYTES_MAX` the buffer grows only as
+ * fragmented frame is copied into a buffer. Above `preallocateBytesMax` the buffer grows only as
  * data arrives. At most one frame is buffered.
  */
 export class FrameAssembler {
   /** The maximum frame length, excluding the prefix. It may be raised between frames. */
   bytesMax: number
+  readonly #preallocateBytesMax: number
+  readonly #copiesAll: boolean
   #buffer: Uint8Array = new Uint8Array(0)
   #bufferedBytes = 0
   #spare: Uint8Array = EMPTY
   /** The size of the pending frame including its prefix, or 0 until the prefix is complete. */
   #frameBytes = 0
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, options: AssemblerOptions = {}) {
     this.bytesMax = bytesMax
+    this.#preallocateBytesMax = options.preallocateBytesMax ?? PREALLOCATE_BYTES_MAX
+    this.#copiesAll = options.copiesAll ?? false
   }
 
   /** The number of buffered bytes of an incomplete frame. */
   get pendingBytes(): number {
     return this.#bufferedBytes
+  }
+
+  /** Returns the free part of the pending frame, if any. A chunk read into it is not copied. */
+  room(): Uint8Array | null {
+    const end = Math.min(this.#frameBytes, this.#buffer.length)
+    return end > this.#bufferedBytes ? this.#buffer.subarray(this.#bufferedBytes, end) : null
   }
 
   /**
@@ -61,7 +78,7 @@ export class FrameAssembler {
    */
   recycle(memory: ArrayBuffer): void {
     const size = memory.byteLength
-    if (size > CHUNK_BYTES_MAX && size <= PREALLOCATE_BYTES_MAX)
+    if (size > CHUNK_BYTES_MAX && size <= this.#preallocateBytesMax)
       this.#spare = new Uint8Array(memory)
   }
 
@@ -82,15 +99,14 @@ export class FrameAssembler {
 
   /** Delivers the frame at `at` if the chunk contains all of it. Otherwise starts buffering. */
   #startFrame(chunk: Uint8Array, at: number, onFrame: (frame: Uint8Array) => void): number {
-    const left = chunk.length - at
-    if (left >= FRAME_PREFIX_BYTES) {
+    if (chunk.length - at >= FRAME_PREFIX_BYTES) {
       const end = at + FRAME_PREFIX_BYTES + frameLength(chunk, at, this.bytesMax)
-      if (end <= chunk.length) {
+      if (end <= chunk.length && !this.#copiesAll) {
         onFrame(chunk.subarray(at + FRAME_PREFIX_BYTES, end))
         return end
       }
+      if (end <= chunk.length) this.#frameBytes = end - at
     }
-    this.#frameBytes = 0
     return this.#collect(chunk, at, onFrame)
   }
 
@@ -114,10 +130,10 @@ export class FrameAssembler {
   /** Returns the next buffer size: the full frame if it is small enough, otherwise double. */
   #capacityFor(total: number): number {
     if (this.#frameBytes === 0) return INITIAL_BUFFER_BYTES
-    if (this.#frameBytes <= PREALLOCATE_BYTES_MAX) return this.#frameBytes
+    if (this.#frameBytes <= this.#preallocateBytesMax) return this.#frameBytes
     return Math.min(
       this.#frameBytes,
-      Math.max(PREALLOCATE_BYTES_MAX, this.#buffer.length * 2, total),
+      Math.max(this.#preallocateBytesMax, this.#buffer.length * 2, total),
     )
   }
 
@@ -133,7 +149,9 @@ export class FrameAssembler {
       grown.set(this.#buffer.subarray(0, this.#bufferedBytes))
       this.#buffer = grown
     }
-    this.#buffer.set(chunk.subarray(at, at + count), this.#bufferedBytes)
+    const isInPlace =
+      chunk.buffer === this.#buffer.buffer && chunk.byteOffset + at === this.#bufferedBytes
+    if (!isInPlace) this.#buffer.set(chunk.subarray(at, at + count), this.#bufferedBytes)
     this.#bufferedBytes = total
     return at + count
   }

@@ -1,8 +1,9 @@
 // The request handlers of the fake cluster, one per API. The cluster holds all state.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import * as apis from '../../src/manage/client/apis.ts'
-import type { Operation } from '../../src/manage/client/apis.ts'
+import { operation, type Operation } from '../../src/kafka-connection/dialer.ts'
 import { maxTimestamp, nextOffset } from '../../src/record/header.ts'
+import { apiVersionsRequest, apiVersionsResponse } from '../../src/wire/messages/18-api-versions.ts'
 import type { Input } from '../../src/wire/schema.ts'
 import { FakeCluster } from './fake-cluster.ts'
 import type { FakePartition, Handler } from './fake-cluster.ts'
@@ -32,7 +33,7 @@ const group = (cluster: FakeCluster, name: string) => {
 }
 
 const answers: readonly Handler[] = [
-  on(apis.apiVersions, () => ({
+  on(operation(apiVersionsRequest, apiVersionsResponse), () => ({
     apiKeys: answers.map(({ operation: { api } }) => ({
       apiKey: api.key,
       minVersion: api.advertisedMin,

@@ -2,7 +2,7 @@
 // neither the simulator nor processes, so a row runs on both. It remembers all that it is told.
 import { fail } from 'node:assert'
 import { Client } from '../../src/manage/client/client.ts'
-import type { ClientSecurity } from '../../src/manage/client/connection.ts'
+import type { ClientSecurity } from '../../src/manage/client/dialer.ts'
 import { retrying } from '../../src/manage/client/retry.ts'
 import type { Services } from '../../src/cli/services.ts'
 import type { Address } from '../../src/ports/network.ts'

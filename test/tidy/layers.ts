@@ -19,6 +19,7 @@ const LAYERS: Readonly<Record<string, number>> = {
   'src/peer': 3,
   'src/security': 3,
   'src/tier': 4,
+  'src/kafka-connection': 4,
   'src/replication': 5,
   'src/coordinator': 5,
   'src/services/diskless/core': 5,

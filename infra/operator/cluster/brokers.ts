@@ -1,5 +1,5 @@
 // Observes a cluster with the code of `cluster maintenance-check`, and changes its feature levels.
-import { operation } from '../../../src/manage/client/apis.ts'
+import { operation } from '../../../src/kafka-connection/dialer.ts'
 import type { Client } from '../../../src/manage/client/client.ts'
 import { clusterMetadata, surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
 import { check } from '../../../src/manage/client/retry.ts'

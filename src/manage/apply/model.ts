@@ -4,7 +4,7 @@
 import type { Address } from '../../ports/network.ts'
 import type { Call } from '../client/admin/registry.ts'
 import type { Client } from '../client/client.ts'
-import type { ClientSecurity } from '../client/connection.ts'
+import type { ClientSecurity } from '../client/dialer.ts'
 import type { SecretRef } from './kinds.ts'
 import type { Path, Resource } from './resource.ts'
 

@@ -1,6 +1,6 @@
-// The Kafka APIs that the CLI uses, each with its schemas and maximum version. Produce, Fetch and
-// the offset APIs stop before the versions that use topic ids, so one code path fits all brokers.
-import { must } from '../../base/assert.ts'
+// The Kafka APIs that the client uses, each with its schemas and maximum version. Produce, Fetch
+// and the offset APIs stop before the versions with topic ids, so one code path fits all brokers.
+import { operation, type Operation } from '../../kafka-connection/dialer.ts'
 import {
   alterClusterRequest,
   alterClusterResponse,
@@ -23,7 +23,6 @@ import {
   describeGroupsResponse,
 } from '../../wire/messages/15-describe-groups.ts'
 import { listGroupsRequest, listGroupsResponse } from '../../wire/messages/16-list-groups.ts'
-import { apiVersionsRequest, apiVersionsResponse } from '../../wire/messages/18-api-versions.ts'
 import { createTopicsRequest, createTopicsResponse } from '../../wire/messages/19-create-topics.ts'
 import { deleteTopicsRequest, deleteTopicsResponse } from '../../wire/messages/20-delete-topics.ts'
 import {
@@ -56,28 +55,7 @@ import {
   unregisterBrokerRequest,
   unregisterBrokerResponse,
 } from '../../wire/messages/64-unregister-broker.ts'
-import { apiOf } from '../../wire/registry.ts'
-import type { Api } from '../../wire/registry.ts'
 import type { Schema } from '../../wire/schema.ts'
-
-/** A Kafka API with its request and response schemas. */
-export interface Operation<Request, Response> {
-  readonly api: Api
-  readonly request: Schema<Request>
-  readonly response: Schema<Response>
-  /** The highest version that the client sends. */
-  readonly versionMax: number
-}
-
-/** Pairs the schemas of an API. */
-export function operation<Request, Response>(
-  request: Schema<Request>,
-  response: Schema<Response>,
-  versionMax: number = request.max,
-): Operation<Request, Response> {
-  const api = must(apiOf(request.key ?? -1), 'A request of the client is not in the registry')
-  return { api, request, response, versionMax }
-}
 
 type Body<S> = S extends Schema<infer T> ? T : never
 /** The operation for two schema types. */
@@ -122,9 +100,6 @@ export const describeGroups: OperationOf<
 /** ListGroups. */
 export const listGroups: OperationOf<typeof listGroupsRequest, typeof listGroupsResponse> =
   operation(listGroupsRequest, listGroupsResponse)
-/** ApiVersions v3, which all current brokers support. */
-export const apiVersions: OperationOf<typeof apiVersionsRequest, typeof apiVersionsResponse> =
-  operation(apiVersionsRequest, apiVersionsResponse, 3)
 /** CreateTopics. */
 export const createTopics: OperationOf<typeof createTopicsRequest, typeof createTopicsResponse> =
   operation(createTopicsRequest, createTopicsResponse)

@@ -1,6 +1,6 @@
-// The core of the CLI's Kafka client. It tracks brokers and partition leaders and keeps one
-// connection per broker. Leaders stay cached until a caller invalidates them. The other files in
-// this folder build the requests.
+// The Kafka client of the command line and the operator. It tracks brokers and partition leaders
+// and keeps one connection per broker. Leaders stay cached until a caller invalidates them. The
+// files in admin/ and records/ build the requests.
 //
 // A hung broker closes no connection. If a response is late, the client asks another broker whether
 // the cluster has dropped this one, and then fails its requests so that callers retry.
@@ -14,9 +14,9 @@ import type { MetadataResponse, MetadataResponseTopic } from '../../wire/message
 import type { Input } from '../../wire/schema.ts'
 import { addressText, type Address } from '../../ports/network.ts'
 import { findCoordinator, metadata } from './apis.ts'
-import type { Operation } from './apis.ts'
-import { BrokerConnection } from './connection.ts'
-import type { ClientSecurity } from './connection.ts'
+import type { Dialer, Operation } from '../../kafka-connection/dialer.ts'
+import { BrokerConnection } from '../../kafka-connection/connection.ts'
+import { dialerOf, type ClientSecurity } from './dialer.ts'
 import { commandLine } from '../shell.ts'
 import { check, retrying } from './retry.ts'
 
@@ -44,7 +44,7 @@ export class Client {
   /** The address that last responded to `callAny`, at first a bootstrap address. */
   #preferred: Address
   readonly #bootstrap: readonly Address[]
-  readonly #security: ClientSecurity
+  readonly #dialer: Dialer
   readonly #connections = new Map<string, Promise<BrokerConnection>>()
   /** The latest established connection to each address. */
   readonly #established = new Map<string, BrokerConnection>()
@@ -52,8 +52,8 @@ export class Client {
   #brokers = new Map<number, Broker>()
   #brokersMax = 0
   #controllerId = -1
-  /** Cancels the connections that are still opening. A hung broker would delay the exit. */
-  readonly #opening = new Set<AbortController>()
+  /** The connections that are still opening. A hung broker would delay the exit. */
+  readonly #opening = new Set<BrokerConnection>()
   #watchdog: NodeJS.Timeout | undefined
   #isClosed = false
 
@@ -64,7 +64,7 @@ export class Client {
   ) {
     this.#preferred = must(bootstrap[0], 'A client needs a bootstrap address')
     this.#bootstrap = bootstrap
-    this.#security = security
+    this.#dialer = dialerOf(security)
     this.stopped = stopped
   }
 
@@ -88,14 +88,8 @@ export class Client {
 
   /** Fails the pending requests. Later ones reconnect, so a stopped command can clean up. */
   interrupt(): void {
-    for (const attempt of this.#opening) attempt.abort()
+    for (const connection of [...this.#opening, ...this.#established.values()]) connection.close()
     clearInterval(this.#watchdog)
-    for (const opening of this.#connections.values()) {
-      void opening.then(
-        (connection) => connection.close(),
-        () => undefined, // it never opened
-      )
-    }
     this.#connections.clear()
   }
 
@@ -251,24 +245,24 @@ export class Client {
     const cached = this.#connections.get(key)
     if (cached !== undefined) {
       const connection = await cached
-      if (connection.isOpen) return connection
+      if (connection.isUsable) return connection
       // Another caller may have replaced the connection during the await.
       if (this.#connections.get(key) === cached) this.#connections.delete(key)
       return this.#connection(address)
     }
-    const attempt = new AbortController()
-    this.#opening.add(attempt)
-    const opening = BrokerConnection.open(address, this.#security, attempt.signal)
+    const connection = new BrokerConnection(this.#dialer, address)
+    this.#opening.add(connection)
+    const opening = connection.open().then(() => connection)
     this.#connections.set(key, opening)
     try {
-      const connection = await opening
+      await opening
       this.#established.set(key, connection)
       return connection
     } catch (error) {
       if (this.#connections.get(key) === opening) this.#connections.delete(key)
       throw error
     } finally {
-      this.#opening.delete(attempt)
+      this.#opening.delete(connection)
     }
   }
 }

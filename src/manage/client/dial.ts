@@ -3,10 +3,8 @@
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
 import { OperatingError } from '../../base/errors.ts'
-import { addressText, type Address } from '../../ports/network.ts'
-
-/** The time limit for connecting, including the TLS handshake. */
-export const CONNECT_MS = 10_000
+import type { Stream } from '../../kafka-connection/dialer.ts'
+import { addressText, type Address, type ConnectionHandler } from '../../ports/network.ts'
 
 /** TLS material in PEM. Without `ca`, the runtime's public CAs are trusted. */
 export interface ClientTls {
@@ -37,25 +35,41 @@ export async function dial(
         })
   return new Promise((resolve, reject) => {
     const fail = (cause: Error): void => {
-      clearTimeout(timer)
       socket.destroy()
-      const why = (tls && tlsReason(cause, host)) ?? reason(cause)
-      const text = `Cannot reach a broker at ${addressText(address)}: ${why}`
-      reject(new OperatingError('retry', text, cause))
+      reject(unreachable(address, (tls && tlsReason(cause, host)) ?? reason(cause), cause))
     }
-    const timer = setTimeout(() => fail(new Error('no answer')), CONNECT_MS)
     const abort = (): void => void socket.destroy(new Error('the client is closed'))
     closed.addEventListener('abort', abort)
     socket.once('close', () => closed.removeEventListener('abort', abort))
     socket.once('error', fail)
     socket.setNoDelay(true)
     socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
-      clearTimeout(timer)
       socket.off('error', fail)
       resolve(socket)
     })
     if (closed.aborted) abort()
   })
+}
+
+/** Returns the error of a failed attempt to connect. */
+export const unreachable = (address: Address, why: string, cause?: Error): OperatingError =>
+  new OperatingError('retry', `Cannot reach a broker at ${addressText(address)}: ${why}`, cause)
+
+/** Passes the events of a connected socket to `handler`, and returns the side that sends. */
+export function streamOf(socket: Socket, handler: ConnectionHandler): Stream {
+  socket.on('data', (chunk: Uint8Array) => handler.onBytes(chunk))
+  socket.on('error', (error) => handler.onClose(error))
+  socket.on('close', () => handler.onClose(undefined))
+  return {
+    write: ([bytes], written) => {
+      const done = (error?: Error | null): void => {
+        if (error) handler.onClose(error)
+        written?.()
+      }
+      socket.write(bytes, written && done)
+    },
+    destroy: () => void socket.destroy(),
+  }
 }
 
 /** Prefers the error code, because Node's message is uninformative when several addresses fail. */

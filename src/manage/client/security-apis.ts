@@ -1,17 +1,9 @@
-// The APIs for authentication, ACLs, roles, quotas and delegation tokens. They are separate from
+// The APIs for users, ACLs, roles, quotas and delegation tokens. They are separate from
 // apis.ts so that other commands do not load their schemas.
 import { alterAccessRequest, alterAccessResponse } from '../../wire/access.ts'
-import {
-  saslHandshakeRequest,
-  saslHandshakeResponse,
-} from '../../wire/messages/17-sasl-handshake.ts'
 import { describeAclsRequest, describeAclsResponse } from '../../wire/messages/29-describe-acls.ts'
 import { createAclsRequest, createAclsResponse } from '../../wire/messages/30-create-acls.ts'
 import { deleteAclsRequest, deleteAclsResponse } from '../../wire/messages/31-delete-acls.ts'
-import {
-  saslAuthenticateRequest,
-  saslAuthenticateResponse,
-} from '../../wire/messages/36-sasl-authenticate.ts'
 import {
   createDelegationTokenRequest,
   createDelegationTokenResponse,
@@ -48,12 +40,9 @@ import {
   describeUsersRequest,
   describeUsersResponse,
 } from '../../wire/users.ts'
-import { operation } from './apis.ts'
+import { operation } from '../../kafka-connection/dialer.ts'
 import type { OperationOf } from './apis.ts'
 
-/** SaslHandshake. */
-export const saslHandshake: OperationOf<typeof saslHandshakeRequest, typeof saslHandshakeResponse> =
-  operation(saslHandshakeRequest, saslHandshakeResponse)
 /** DescribeAcls. */
 export const describeAcls: OperationOf<typeof describeAclsRequest, typeof describeAclsResponse> =
   operation(describeAclsRequest, describeAclsResponse)
@@ -63,11 +52,6 @@ export const createAcls: OperationOf<typeof createAclsRequest, typeof createAcls
 /** DeleteAcls. */
 export const deleteAcls: OperationOf<typeof deleteAclsRequest, typeof deleteAclsResponse> =
   operation(deleteAclsRequest, deleteAclsResponse)
-/** SaslAuthenticate. */
-export const saslAuthenticate: OperationOf<
-  typeof saslAuthenticateRequest,
-  typeof saslAuthenticateResponse
-> = operation(saslAuthenticateRequest, saslAuthenticateResponse)
 /** CreateDelegationToken. */
 export const createDelegationToken: OperationOf<
   typeof createDelegationTokenRequest,

@@ -6,7 +6,8 @@ import { createServer } from 'node:tls'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { metadata } from '../../../src/manage/client/apis.ts'
-import { BrokerConnection } from '../../../src/manage/client/connection.ts'
+import { BrokerConnection } from '../../../src/kafka-connection/connection.ts'
+import { dialerOf } from '../../../src/manage/client/dialer.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import {
   type CertificateRequest,
@@ -146,8 +147,9 @@ test('a connection re-authenticates with the current password and keeps requests
   stage.write('rotating', stage.read('secure/admin/password'))
   const { security } = await resolveTarget({ user: 'admin', passwordFile: stage.path('rotating') })
   const address = { host: '127.0.0.1', port: stage.port + SHORT }
-  const connection = await BrokerConnection.open(address, security, new AbortController().signal)
+  const connection = new BrokerConnection(dialerOf(security), address)
   onTestFinished(() => connection.close())
+  await connection.open()
   const call = (): Promise<unknown> => connection.call(metadata, { topics: [] })
   await call()
   await sleep(SESSION_MS + 100)

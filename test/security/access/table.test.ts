@@ -4,7 +4,8 @@
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { metadata } from '../../../src/manage/client/apis.ts'
-import { BrokerConnection } from '../../../src/manage/client/connection.ts'
+import { BrokerConnection } from '../../../src/kafka-connection/connection.ts'
+import { dialerOf } from '../../../src/manage/client/dialer.ts'
 import { alterUserScramCredentials } from '../../../src/manage/client/security-apis.ts'
 import { brokerSetting } from '../../../src/config/broker-settings.ts'
 import { bearer, statusOf, type Credentials, type Door } from '../../edge/secured/stage.ts'
@@ -57,9 +58,10 @@ afterAll(() => site.close())
 
 async function connect({ kafka = {}, pem }: Credential, at: number): Promise<BrokerConnection> {
   const address = { host: '127.0.0.1', port: site.stage.port + at + (pem ? 200 : 0) }
-  const stop = new AbortController()
-  onTestFinished(() => stop.abort())
-  return BrokerConnection.open(address, kafka, stop.signal)
+  const connection = new BrokerConnection(dialerOf(kafka), address)
+  onTestFinished(() => connection.close())
+  await connection.open()
+  return connection
 }
 
 /** Returns the credentials that some broker or the gateway accepts for a new login. */
@@ -90,7 +92,7 @@ async function openPaths(one: Credential, at: (typeof PLACES)[number]): Promise<
   const [opened, door] = [{} as Opened, site.door(at, pem)]
   if (kafka && at !== 'gateway') {
     const connection = await connect(one, at)
-    opened['kafka'] = () => expect.poll(() => connection.isOpen, POLL).toBe(false)
+    opened['kafka'] = () => expect.poll(() => connection.isUsable, POLL).toBe(false)
   }
   if (link) opened['tail'] = await openStream(door, {}, link)
   if (!http || (pem && at === 'gateway')) return opened

@@ -3,7 +3,7 @@
 import { deepStrictEqual, strictEqual } from 'node:assert'
 import { must } from '../../../src/base/assert.ts'
 import { errorName } from '../../../src/base/error-codes.ts'
-import type { BrokerConnection } from '../../../src/manage/client/connection.ts'
+import type { BrokerConnection } from '../../../src/kafka-connection/connection.ts'
 import { check, isRetriableCode, leaderCode } from '../../../src/manage/client/retry.ts'
 import { Api, produceBody } from '../../broker/requests.ts'
 import { encodeBatch } from '../../simulator/records.ts'

@@ -5,7 +5,7 @@ import { decodeValues, encodeValues } from '../../../cluster/member/forward/plai
 import { DEFAULT_OPTIONS, selects } from '../../../services/links/core/requests.ts'
 import type { Copies, LinkStatus } from '../../../services/links/ports/links.ts'
 import { linksRequest, linksResponse } from '../../../wire/links.ts'
-import { operation } from '../../client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
 import type { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {

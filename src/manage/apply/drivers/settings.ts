@@ -9,7 +9,8 @@ import {
   listConfigResourcesResponse,
 } from '../../../wire/messages/74-list-config-resources.ts'
 import { describeOverridesRequest } from '../../../wire/overrides.ts'
-import { describeConfigs, incrementalAlterConfigs, operation } from '../../client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
+import { describeConfigs, incrementalAlterConfigs } from '../../client/apis.ts'
 import type { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import type { Change, Driver, Edit, Fields, Run } from '../model.ts'

@@ -3,7 +3,7 @@
 // allows each partition only once per request.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { listOffsets } from '../apis.ts'
-import type { BrokerConnection } from '../connection.ts'
+import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 
 /** An offset lookup for one partition. */
 export interface OffsetQuery {

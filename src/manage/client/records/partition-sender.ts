@@ -9,7 +9,7 @@ import type { PartitionProduceResponse, ProduceRequest } from '../../../wire/mes
 import type { Input } from '../../../wire/schema.ts'
 import { produce } from '../apis.ts'
 import type { Client } from '../client.ts'
-import type { BrokerConnection } from '../connection.ts'
+import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 import type { TopicPartition } from './offsets.ts'
 import { RETRY_MS, isRetriable, leaderCode, pause } from '../retry.ts'
 

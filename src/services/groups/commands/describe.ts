@@ -3,9 +3,10 @@
 // with brokers that know only classic groups.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { describeGroups, operation } from '../../../manage/client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
+import { describeGroups } from '../../../manage/client/apis.ts'
 import type { Client } from '../../../manage/client/client.ts'
-import type { BrokerConnection } from '../../../manage/client/connection.ts'
+import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 import { check, retrying } from '../../../manage/client/retry.ts'
 import * as consumer from '../../../wire/messages/69-consumer-group-describe.ts'
 import * as share from '../../../wire/messages/77-share-group-describe.ts'

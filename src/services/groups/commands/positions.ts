@@ -2,7 +2,7 @@
 // below which all records are settled. The other types have committed offsets.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { operation } from '../../../manage/client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
 import type { Client } from '../../../manage/client/client.ts'
 import {
   commitOffsets,

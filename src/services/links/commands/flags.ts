@@ -1,7 +1,7 @@
 // The flags that define a link. The source's security flags are those of any client, with `from-`.
 import { Option, type Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import type { ClientSecurity } from '../../../manage/client/connection.ts'
+import type { ClientSecurity } from '../../../manage/client/dialer.ts'
 import { resolveFlags, type Target } from '../../../cli/profile.ts'
 import { addressText } from '../../../ports/network.ts'
 import { byteCount, position } from '../../../cli/values.ts'

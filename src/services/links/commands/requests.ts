@@ -1,7 +1,7 @@
 // Sends requests to the Links API. Each can be repeated, so it outlasts the crash of a broker.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import { operation } from '../../../manage/client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
 import type { Client } from '../../../manage/client/client.ts'
 import { retrying } from '../../../manage/client/retry.ts'
 import type { Role } from '../../../cluster/links/state.ts'

@@ -3,9 +3,10 @@
 // if a partition has it open but its coordinator does not: no timeout will end it.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { initProducerId, operation } from '../../../manage/client/apis.ts'
+import { operation } from '../../../kafka-connection/dialer.ts'
+import { initProducerId } from '../../../manage/client/apis.ts'
 import type { Client } from '../../../manage/client/client.ts'
-import type { BrokerConnection } from '../../../manage/client/connection.ts'
+import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 import type { TopicPartition } from '../../../manage/client/records/offsets.ts'
 import { check, leaderCode, retrying } from '../../../manage/client/retry.ts'
 import * as markers from '../../../wire/messages/27-write-txn-markers.ts'

@@ -5,13 +5,14 @@
 // cost no bytes. A partition with an error leaves the lane, and the copier assigns it again.
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { backoffMs, sleep } from '../../../../flow/backoff.ts'
+import { operation } from '../../../../kafka-connection/dialer.ts'
 import { fetchRequest, fetchResponse } from '../../../../wire/messages/01-fetch.ts'
 import type { FetchRequest, PartitionData } from '../../../../wire/messages/01-fetch.ts'
 import { ZERO_UUID, type Input } from '../../../../wire/schema.ts'
 import { isThinned } from '../../core/batches.ts'
 import { Loop } from '../loop.ts'
 import { check } from '../source/cluster.ts'
-import type { SourceConnection } from '../source/connection.ts'
+import type { BrokerConnection } from '../../../../kafka-connection/connection.ts'
 import { expected, later } from '../tasks.ts'
 import { committed } from './log.ts'
 import type { Mirror } from './mirror.ts'
@@ -37,7 +38,7 @@ export class Lane {
   readonly loop = new Loop()
   readonly #owner: LaneOwner
   readonly #brokerId: number
-  #connection: SourceConnection | null = null
+  #connection: BrokerConnection | null = null
   #session = { id: 0, epoch: 0 }
   /** The partitions of the session, with the offset that the source knows. */
   readonly #sent = new Map<Mirror, number>()
@@ -114,13 +115,13 @@ export class Lane {
       this.#setBack(mirror, null)
     const [first] = this.mirrors
     if (first === undefined) return
-    const operation = [
+    const fetching = operation(
       fetchRequest,
       fetchResponse,
       first.role.sourceId === ZERO_UUID ? 12 : 16,
-    ] as const
-    const hasIds = this.#connection.versionOf(operation) >= IDS_FROM
-    const response = await this.#connection.call(operation, this.#request(hasIds))
+    )
+    const hasIds = this.#connection.versionOf(fetching) >= IDS_FROM
+    const response = await this.#connection.call(fetching, this.#request(hasIds))
     const nowMs = deps.ports.clock.wallMs()
     const { errorCode, sessionId: id } = response
     if (this.#session.epoch === 0) check(errorCode, 'fetch')

@@ -3,6 +3,7 @@
 // there is none. It lasts through the link's revisions, so that a pause keeps its positions.
 import { MiB } from '../../../../base/units.ts'
 import { linksOf } from '../../../../cluster/links/state.ts'
+import { operation } from '../../../../kafka-connection/dialer.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import { fetchRequest, fetchResponse } from '../../../../wire/messages/01-fetch.ts'
 import type { Report } from '../../core/cuts.ts'
@@ -12,10 +13,10 @@ import type { Copier } from '../copy/copier.ts'
 import { leaderNow } from '../copy/log.ts'
 import { Loop } from '../loop.ts'
 import { At, check } from '../source/cluster.ts'
-import type { SourceConnection } from '../source/connection.ts'
+import type { BrokerConnection } from '../../../../kafka-connection/connection.ts'
 import { Inflow } from './inflow.ts'
 
-const FETCH = [fetchRequest, fetchResponse, 16] as const
+const FETCH = operation(fetchRequest, fetchResponse, 16)
 const FETCH_BYTES_MAX = 4 * MiB
 const READ_COMMITTED = 1
 const WAIT_MS = 400
@@ -101,7 +102,7 @@ export class Merger {
     if (brokerId < 0 || this.#fetchers.has(brokerId) || this.#loop.isClosed) return
     const { clock } = this.#deps.ports
     const loop = new Loop()
-    let connection: SourceConnection | undefined
+    let connection: BrokerConnection | undefined
     let pauseMs = 0
     const step = async (): Promise<void> => {
       pauseMs = WAIT_MS
@@ -120,7 +121,7 @@ export class Merger {
     loop.start(this.#deps, 'merge shared tables', step, () => pauseMs)
   }
 
-  async #fetch({ throttle }: Copier, connection: SourceConnection, due: Inflow[]): Promise<void> {
+  async #fetch({ throttle }: Copier, connection: BrokerConnection, due: Inflow[]): Promise<void> {
     // The source fills its response in this order, so the partitions take turns to be first.
     due.push(...due.splice(0, Math.floor(this.#deps.ports.crypto.random() * due.length)))
     const maxBytes = Math.min(throttle.fetchBytes, FETCH_BYTES_MAX)

@@ -25,11 +25,13 @@ import { isLive } from '../../core/status.ts'
 import type { LinkCredentials, LinkRequest } from '../../ports/links.ts'
 import type { Proof, SourceRequest } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
-import { SourceConnection, type Dialer, type Operation } from './connection.ts'
+import { dialerOf } from './dialer.ts'
+import { BrokerConnection } from '../../../../kafka-connection/connection.ts'
+import { operation, type Dialer, type Operation } from '../../../../kafka-connection/dialer.ts'
 
-const METADATA = [metadataRequest, metadataResponse, 12] as const
-const LIST_OFFSETS = [listOffsetsRequest, listOffsetsResponse, 7] as const
-const LINKS = [linksRequest, linksResponse, 0] as const
+const METADATA = operation(metadataRequest, metadataResponse, 12)
+const LIST_OFFSETS = operation(listOffsetsRequest, listOffsetsResponse, 7)
+const LINKS = operation(linksRequest, linksResponse, 0)
 
 /** The special timestamps of ListOffsets. */
 export const At = { end: -1, start: -2 } as const
@@ -55,7 +57,7 @@ export const unlessUnknown = <T>(asking: Promise<T>): Promise<T | null> =>
   })
 
 /** Throws unless the broker of a connection has the history of the proof. */
-async function prove(connection: SourceConnection, proof: Proof): Promise<void> {
+async function prove(connection: BrokerConnection, proof: Proof): Promise<void> {
   const { mark, witnesses } = proof
   if (mark !== undefined && connection.versionOf(LINKS) >= 0) {
     const request: SourceRequest = { action: 'history', mark }
@@ -80,10 +82,11 @@ async function prove(connection: SourceConnection, proof: Proof): Promise<void> 
 /** The source of one revision of a link. Its owner must close it. */
 export class SourceCluster {
   readonly #dialer: Dialer
+  readonly #crypto: LinkDeps['ports']['crypto']
   readonly #link: Link
   readonly #member: LinkDeps['member']
-  readonly #all = new Set<SourceConnection>()
-  readonly #shared = new Map<string, Promise<SourceConnection>>()
+  readonly #all = new Set<BrokerConnection>()
+  readonly #shared = new Map<string, Promise<BrokerConnection>>()
   #brokers: ReadonlyMap<number, Address> = new Map()
   #preferred: Address | null = null
   #isClosed = false
@@ -93,7 +96,8 @@ export class SourceCluster {
     const { ports, supervisor } = deps
     const network =
       tls === undefined ? ports.network : haltingNetwork(ports.tlsNetwork(tls), supervisor)
-    this.#dialer = { ...ports, network, login, clientId: `stratalog-link-${link.name}` }
+    this.#dialer = dialerOf({ ...ports, network }, link.name, login)
+    this.#crypto = ports.crypto
     this.#link = link
     this.#member = deps.member
   }
@@ -114,7 +118,7 @@ export class SourceCluster {
   }
 
   /** Opens a connection for the caller alone. */
-  async connect(address: Address | undefined): Promise<SourceConnection> {
+  async connect(address: Address | undefined): Promise<BrokerConnection> {
     if (this.#isClosed) throw new OperatingError('closed', 'The link has changed')
     if (address === undefined) throw new OperatingError('retry', 'A broker of the source is down')
     for (const old of this.#all) {
@@ -122,7 +126,7 @@ export class SourceCluster {
       old.close()
       this.#all.delete(old)
     }
-    const connection = new SourceConnection(this.#dialer, address)
+    const connection = new BrokerConnection(this.#dialer, address)
     this.#all.add(connection)
     try {
       await connection.open()
@@ -142,7 +146,7 @@ export class SourceCluster {
   }
 
   /** Returns the shared connection to a broker. */
-  async at(address: Address | undefined): Promise<SourceConnection> {
+  async at(address: Address | undefined): Promise<BrokerConnection> {
     const key = `${address?.host}:${address?.port}`
     const opening = this.#shared.get(key) ?? this.connect(address)
     this.#shared.set(key, opening)
@@ -159,11 +163,11 @@ export class SourceCluster {
   /** Makes the next request go to another broker, because this one may be cut off from the rest. */
   distrust(): void {
     const brokers = [...this.#brokers.values()]
-    this.#preferred = brokers[Math.floor(this.#dialer.crypto.random() * brokers.length)] ?? null
+    this.#preferred = brokers[Math.floor(this.#crypto.random() * brokers.length)] ?? null
   }
 
   /** Returns the connection that worked last, or else the first that opens. */
-  async any(): Promise<SourceConnection> {
+  async any(): Promise<BrokerConnection> {
     const preferred = this.#preferred && (await this.at(this.#preferred).catch(() => null))
     if (preferred) return preferred
     this.#preferred = null
@@ -183,7 +187,7 @@ export class SourceCluster {
   async call<Q, R>(
     operation: Operation<Q, R>,
     body: Input<Q>,
-    over?: SourceConnection,
+    over?: BrokerConnection,
   ): Promise<R> {
     const connection = over ?? (await this.any())
     return connection.call(operation, body).catch((error: unknown) => {
@@ -210,7 +214,7 @@ export class SourceCluster {
   /** Sends a request of the Links API over this connection, or to any broker. */
   async ask<Result>(
     request: LinkRequest | SourceRequest,
-    over?: SourceConnection,
+    over?: BrokerConnection,
   ): Promise<Result> {
     const asked = { body: encodeValues([request]) }
     const { errorCode, errorMessage, body } = await this.call(LINKS, asked, over)

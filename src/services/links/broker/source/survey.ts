@@ -6,6 +6,7 @@ import type { Link } from '../../../../cluster/links/state.ts'
 import { REGISTRY_SETTING, SCHEMAS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { ConfigSource } from '../../../../config/settings.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
+import { operation } from '../../../../kafka-connection/dialer.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { MetadataResponse } from '../../../../wire/messages/03-metadata.ts'
 import {
@@ -24,16 +25,16 @@ import { isSelected, type SourceTopic } from '../../core/plan.ts'
 import { selects } from '../../core/requests.ts'
 import type { Mark, Moment, Position, Progress, TopicPositions } from '../../ports/source.ts'
 import { At, check, unlessUnknown, type SourceCluster } from './cluster.ts'
-import type { SourceConnection } from './connection.ts'
+import type { BrokerConnection } from '../../../../kafka-connection/connection.ts'
 
-const DESCRIBE_CONFIGS = [describeConfigsRequest, describeConfigsResponse, 4] as const
-const LIST_GROUPS = [listGroupsRequest, listGroupsResponse, 5] as const
-const OFFSET_FETCH = [offsetFetchRequest, offsetFetchResponse, 7] as const
-const SHARE_OFFSETS = [
+const DESCRIBE_CONFIGS = operation(describeConfigsRequest, describeConfigsResponse, 4)
+const LIST_GROUPS = operation(listGroupsRequest, listGroupsResponse, 5)
+const OFFSET_FETCH = operation(offsetFetchRequest, offsetFetchResponse, 7)
+const SHARE_OFFSETS = operation(
   shares.describeShareGroupOffsetsRequest,
   shares.describeShareGroupOffsetsResponse,
   1,
-] as const
+)
 
 /** Kafka's settings are read again at this age. */
 const SETTINGS_MS = 4000
@@ -75,7 +76,7 @@ export function surveyOf(
 ): Survey {
   if (link.source.kind === 'kafka') return new KafkaSurvey(source, link, clock)
   // Versions of two histories may be equal, and one connection sees only one history.
-  const lists = new WeakMap<SourceConnection, TopicList>()
+  const lists = new WeakMap<BrokerConnection, TopicList>()
   return {
     async topics() {
       if (source.brokers.size === 0) await source.metadata([])
@@ -210,7 +211,7 @@ class KafkaSurvey implements Survey {
   }
 }
 
-async function readGroup(connection: SourceConnection, group: string): Promise<Progress[]> {
+async function readGroup(connection: BrokerConnection, group: string): Promise<Progress[]> {
   const { errorCode, topics } = await connection.call(OFFSET_FETCH, {
     groupId: group,
     topics: null,
@@ -223,7 +224,7 @@ async function readGroup(connection: SourceConnection, group: string): Promise<P
   )
 }
 
-async function readQueue(connection: SourceConnection, group: string): Promise<Progress[]> {
+async function readQueue(connection: BrokerConnection, group: string): Promise<Progress[]> {
   if (connection.versionOf(SHARE_OFFSETS) < 0) return []
   const { groups } = await connection.call(SHARE_OFFSETS, {
     groups: [{ groupId: group, topics: null }],

@@ -6,6 +6,7 @@ import { deepEqual } from '../../../../cluster/image-delta.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { isInternalTopic } from '../../../../cluster/topic-name.ts'
+import { operation } from '../../../../kafka-connection/dialer.ts'
 import { aclKey, type Acl } from '../../../../security/acl/acl.ts'
 import { anonymousIdentity } from '../../../../security/identity.ts'
 import {
@@ -32,7 +33,7 @@ const ALL = {
 }
 
 async function readAcls(source: SourceCluster): Promise<Acl[]> {
-  const response = await source.call([describeAclsRequest, describeAclsResponse, 3], ALL)
+  const response = await source.call(operation(describeAclsRequest, describeAclsResponse, 3), ALL)
   check(response.errorCode, 'read the ACLs')
   return response.resources.flatMap(({ acls, ...resource }) =>
     acls.map(({ permissionType: permission, ...rule }) => ({ ...resource, ...rule, permission })),

@@ -7,6 +7,7 @@ import { deepEqual } from '../../../../cluster/image-delta.ts'
 import { ownGroupSettings, type Link } from '../../../../cluster/links/state.ts'
 import { scopedConfigs } from '../../../../cluster/scopes.ts'
 import { ConfigSource } from '../../../../config/settings.ts'
+import { operation } from '../../../../kafka-connection/dialer.ts'
 import * as describe from '../../../../wire/messages/32-describe-configs.ts'
 import * as list from '../../../../wire/messages/74-list-config-resources.ts'
 import { settingChanges, type Values } from '../../core/followed.ts'
@@ -16,8 +17,8 @@ import { check, type SourceCluster } from '../source/cluster.ts'
 import { expected } from '../tasks.ts'
 import type { StewardDeps } from './tracker.ts'
 
-const LIST = [list.listConfigResourcesRequest, list.listConfigResourcesResponse, 1] as const
-const DESCRIBE = [describe.describeConfigsRequest, describe.describeConfigsResponse, 4] as const
+const LIST = operation(list.listConfigResourcesRequest, list.listConfigResourcesResponse, 1)
+const DESCRIBE = operation(describe.describeConfigsRequest, describe.describeConfigsResponse, 4)
 const INTERVAL_MS = 4000
 const resourceType = ResourceType.GROUP
 
