@@ -5,7 +5,6 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
@@ -15,16 +14,17 @@ import { OperatingError, UsageError } from '../src/base/errors.ts'
 import { connect } from '../src/client/client.ts'
 import { startBroker } from '../src/main.ts'
 import type { RunningBroker, StartBrokerOptions } from '../src/main.ts'
+import { newFolder, removeFolder } from './support/folders.ts'
 
 const free = { host: '127.0.0.1', port: 0 }
 const main = fileURLToPath(new URL('../src/main.ts', import.meta.url))
 let folder: string
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'stratalog-main-'))
+  folder = newFolder('main')
 })
 
-afterAll(() => rm(folder, { recursive: true, force: true }))
+afterAll(() => removeFolder(folder))
 
 const client = (broker: RunningBroker, retries = 5): Kafka =>
   new Kafka({

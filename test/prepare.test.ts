@@ -5,13 +5,14 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
+import { testFolder } from './support/scratch.ts'
 
 const repository = fileURLToPath(new URL('..', import.meta.url))
 let folder = ''
 
 beforeEach(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-prepare-'))
+  folder = testFolder()
   const text = fs.readFileSync(join(repository, 'package.json'), 'utf8')
   const { type, scripts } = JSON.parse(text) as { type: string; scripts: Record<string, string> }
   const build = 'node -e "fs.mkdirSync(\'dist\')"'
@@ -19,7 +20,6 @@ beforeEach(() => {
   const json = { name: 'p', type, scripts: { prepare: scripts['prepare'], build, console } }
   fs.writeFileSync(join(folder, 'package.json'), JSON.stringify(json))
 })
-afterEach(() => fs.rmSync(folder, { recursive: true }))
 
 const prepare = (from: string): { readonly status: number | null; readonly built: boolean } => {
   const { status } = spawnSync('npm', ['--prefix', folder, 'run', 'prepare'], { cwd: from })

@@ -5,14 +5,14 @@
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { chmod, mkdir, realpath, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { examples, fencedBlocks } from './readme.ts'
 import type { Example } from './readme.ts'
 import { startWorker } from './edge/worker.ts'
+import { newFolder } from './support/folders.ts'
 
 const repository = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(repository, path), 'utf8')
@@ -66,7 +66,7 @@ describe.skipIf(!existsSync(join(repository, 'src/main.ts')))('README.md in a cl
   let broker: Broker | null = null
 
   beforeAll(async () => {
-    folder = await realpath(await mkdtemp(join(tmpdir(), 'stratalog-readme-')))
+    folder = await realpath(newFolder('readme'))
     clone = join(folder, 'clone')
     const cloned = spawnSync('git', ['clone', '--quiet', '--no-hardlinks', repository, clone], {
       encoding: 'utf8',

@@ -2,26 +2,25 @@
 // records must survive `kill -9`, and SIGTERM must give exit code 0.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { services } from '../src/cli/wiring.ts'
 import { Queue } from '../src/client/client.ts'
 import { runCli } from './cli/harness.ts'
+import { newFolder, removeFolder } from './support/folders.ts'
+import { LAUNCHER } from './support/launcher.ts'
 
-const launcher = fileURLToPath(new URL('../bin/stratalog', import.meta.url))
 /** Allows for a cold runtime cache on a busy machine. */
 const START_MS = 60_000
 let folder: string
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'stratalog-runtimes-'))
+  folder = newFolder('runtimes')
 })
 
-afterAll(() => rm(folder, { recursive: true, force: true }))
+afterAll(() => removeFolder(folder))
 
 interface Running {
   readonly bootstrap: string
@@ -34,7 +33,7 @@ interface Running {
 function start(runtime: string, dataDir: string, more: object = {}): Promise<Running> {
   const args = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const env = { ...process.env, STRATALOG_RUNTIME: runtime, ...more }
-  const child = spawn(launcher, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(LAUNCHER, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   let out = ''
   let err = ''
   child.stderr.on('data', (chunk: Uint8Array) => (err += String(chunk)))

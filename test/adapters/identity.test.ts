@@ -2,7 +2,6 @@
 import { createHash, generateKeyPairSync, verify } from 'node:crypto'
 import * as fs from 'node:fs'
 import { createServer, type Server } from 'node:http'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { credentialsOf } from '../../adapters/object-store/azure/identity.ts'
@@ -14,6 +13,7 @@ import type { ResponseError } from '../../adapters/object-store/shared/failure.t
 import { nodeHttp } from '../../adapters/object-store/shared/node-http.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { kindOf } from '../contract/disk.ts'
+import { testFolder } from '../support/scratch.ts'
 
 interface Asked {
   readonly path: string
@@ -93,13 +93,12 @@ describe('credentialsOf() for Azure', () => {
   })
 
   it('reads a federated token file', async () => {
-    const directory = fs.mkdtempSync(join(tmpdir(), 'identity-'))
+    const directory = testFolder()
     const file = join(directory, 'token')
     fs.writeFileSync(file, 'of the cluster\n')
     const federated = { AZURE_FEDERATED_TOKEN_FILE: file, AZURE_AUTHORITY_HOST: endpoint }
     expect((await tokenFor({ ...client, ...federated }))[0]).toBe('token')
     expect(new URLSearchParams(asked[0]?.body).get('client_assertion')).toBe('of the cluster')
-    fs.rmSync(directory, { recursive: true })
   })
 
   it('fetches a token from the managed identity endpoint', async () => {
@@ -288,7 +287,7 @@ describe('service accounts of Google', () => {
   })
 
   it('openGcsStore() does so by a key file', async () => {
-    const directory = fs.mkdtempSync(join(tmpdir(), 'identity-'))
+    const directory = testFolder()
     const keyFile = join(directory, 'key.json')
     fs.writeFileSync(keyFile, JSON.stringify({ type: 'service_account', ...key() }))
     process.env['GOOGLE_APPLICATION_CREDENTIALS'] = keyFile
@@ -301,7 +300,6 @@ describe('service accounts of Google', () => {
     } finally {
       await store.close()
       delete process.env['GOOGLE_APPLICATION_CREDENTIALS']
-      fs.rmSync(directory, { recursive: true })
     }
   })
 

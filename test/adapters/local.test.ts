@@ -3,10 +3,11 @@ import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { openLocalStore } from '../../adapters/object-store/local.ts'
 import { kindOf } from '../contract/disk.ts'
 import { objectStoreContract, patterned } from '../contract/object-store.ts'
+import { testFolder } from '../support/scratch.ts'
 
 const contractOn = (name: string, parent: string): void =>
   objectStoreContract(name, async () => {
@@ -31,9 +32,8 @@ if (fs.existsSync('/dev/shm')) contractOn('openLocalStore() on tmpfs', '/dev/shm
 describe('openLocalStore()', () => {
   let root: string
   beforeEach(() => {
-    root = fs.mkdtempSync(join(tmpdir(), 'store-'))
+    root = testFolder()
   })
-  afterEach(() => fs.rmSync(root, { recursive: true, force: true }))
 
   it('refuses a directory that is a file', async () => {
     fs.writeFileSync(join(root, 'file'), '')

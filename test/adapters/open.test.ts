@@ -1,7 +1,6 @@
 // Tests store URLs, connection strings, error mapping and key prefixes.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it } from 'vitest'
@@ -11,6 +10,8 @@ import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { ResponseError, storeError } from '../../adapters/object-store/shared/failure.ts'
 import { prefixed } from '../../adapters/object-store/shared/prefixed.ts'
 import { OperatingError, UsageError } from '../../src/base/errors.ts'
+import { newFolder } from '../support/folders.ts'
+import { testFolder } from '../support/scratch.ts'
 
 const words = {
   url: 's3://b/p',
@@ -34,7 +35,7 @@ describe('openObjectStore()', () => {
   })
 
   it('opens a directory, whose name may need encoding', async () => {
-    const directory = join(fs.mkdtempSync(join(tmpdir(), 'store-')), 'a b')
+    const directory = join(newFolder('store'), 'a b')
     const store = await openObjectStore(pathToFileURL(directory).href, {})
     await store.put('c', new Uint8Array(1))
     await store.close()
@@ -94,10 +95,9 @@ describe('openObjectStore()', () => {
     `
     const open = join(import.meta.dirname, '../../adapters/object-store/open.ts')
     const flags = ['--disable-warning=ExperimentalWarning', '--input-type=module', '-e', script]
-    const directory = fs.mkdtempSync(join(tmpdir(), 'store-'))
+    const directory = testFolder()
     const parameters = [...flags, open, pathToFileURL(directory).href]
     expect(execFileSync(process.execPath, parameters, { encoding: 'utf8' })).toBe('\n')
-    fs.rmSync(directory, { recursive: true })
   })
 })
 

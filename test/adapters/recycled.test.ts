@@ -1,8 +1,5 @@
 // Tests that stores recycle every source buffer, whether or not the put succeeds. Sources may use
 // memory that the garbage collector does not track.
-import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { StoreThread } from '../../adapters/object-store/threaded/store-thread.ts'
@@ -10,6 +7,7 @@ import type { ObjectSource, ObjectStore } from '../../src/ports/object-store.ts'
 import { kindOf } from '../contract/disk.ts'
 import { openOverFetch } from '../stores/over-fetch.ts'
 import { startStoreServer, type StoreServerName } from '../stores/server.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const ends: (() => Promise<unknown>)[] = []
 afterAll(async () => {
@@ -39,8 +37,8 @@ const STORES: readonly (readonly [string, () => Promise<ObjectStore>])[] = [
   [
     'a directory',
     async () => {
-      const directory = fs.mkdtempSync(join(tmpdir(), 'recycled-'))
-      ends.push(async () => fs.rmSync(directory, { recursive: true }))
+      const directory = newFolder('recycled')
+      ends.push(async () => removeFolder(directory))
       return openObjectStore(`file://${directory}`, {})
     },
   ],

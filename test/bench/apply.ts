@@ -1,14 +1,15 @@
 // Times `stratalog apply` and `--check` with many topics, as whole processes against one broker.
 // Run `node test/bench/apply.ts [TOPICS]`.
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { loadavg, tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
+import { loadavg } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { startBroker } from '../../src/main.ts'
 import { resource } from '../cli/apply/samples.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-apply-'))
+const folder = newFolder('apply')
 const file = join(folder, 'topics.yaml')
 const address = { host: '127.0.0.1', port: 0 }
 const dataDir = join(folder, 'data')
@@ -31,5 +32,5 @@ try {
   }
 } finally {
   await broker.close()
-  rmSync(folder, { recursive: true })
+  removeFolder(folder)
 }

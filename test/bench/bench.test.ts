@@ -1,7 +1,5 @@
 // Tests the bench's load generator, counting, bare server and checks. No test asserts a speed.
 import { spawnSync } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -13,6 +11,7 @@ import { BatchVerdict, validateBatch } from '../../src/record/validate.ts'
 import { Lab } from '../broker/harness.ts'
 import { createTopic } from '../broker/requests.ts'
 import { RULES, tools } from '../record/support.ts'
+import { testFolder } from '../support/scratch.ts'
 import { comparisonLines } from './compare.ts'
 import { openLoadClient, type LoadClient } from './load/client.ts'
 import { encodeBatch, encodeProduce } from './load/frames.ts'
@@ -109,11 +108,10 @@ describe('the bare server', () => {
   }
 
   beforeEach(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'stratalog-bare-'))
+    directory = testFolder()
   })
   afterEach(async () => {
     await server?.close()
-    await rm(directory, { recursive: true, force: true })
   })
 
   test.each(['write', 'fsync'] as const)('responds to every request after %s', async (ackAfter) => {

@@ -1,11 +1,11 @@
 // Manages the bench's child processes and temporary directories, and cleans them up on exit. CPU
 // and memory figures come from /proc and are null without it.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const STOP_MS = 60_000
 const CLOCK_TICKS = 100
@@ -23,7 +23,7 @@ export function sweep(): void {
 
 process.on('exit', () => {
   sweep()
-  for (const directory of programDirectories) rmSync(directory, { recursive: true, force: true })
+  for (const directory of programDirectories) removeFolder(directory)
 })
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => process.exit(130))
 
@@ -164,14 +164,14 @@ export function makeDirectory(parent: string): string {
 
 /** A new directory for programs, removed with the run. */
 export function makeProgramDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-bench-'))
+  const directory = newFolder('bench')
   programDirectories.add(directory)
   return directory
 }
 
 /** Removes a directory of `makeDirectory`. */
 export function removeDirectory(directory: string): void {
-  rmSync(directory, { recursive: true, force: true })
+  removeFolder(directory)
   directories.delete(directory)
 }
 

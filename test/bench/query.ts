@@ -3,8 +3,7 @@
 //
 //   node test/bench/query.ts [avro|json] [RECORDS]
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -17,6 +16,7 @@ import { buildBatch } from '../../src/record/builder.ts'
 import { readTable } from '../../src/services/iceberg/core/reader.ts'
 import { compileCodecs } from '../../src/services/schemas/core/codec/compile.ts'
 import { JsonEncoder } from '../../src/services/schemas/core/codec/records.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const [format = 'avro', wanted = '10000000'] = process.argv.slice(2)
 const [DAYS, BATCHES, FIRST_DAY, DAY_MS] = [30, 34, 18_262, 86_400_000]
@@ -42,7 +42,7 @@ const values = Array.from({ length: Math.ceil(Number(wanted) / DAYS / BATCHES) }
   return format === 'avro' ? encoder.encode(json) : json
 })
 const total = values.length * DAYS * BATCHES
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-query-bench-'))
+const folder = newFolder('query-bench')
 const store = pathToFileURL(join(folder, 'bucket')).href
 const settings = { 'tier.snapshot.interval.ms': '100' }
 const broker = await startBroker({ dataDir: join(folder, 'data'), store, settings })
@@ -109,5 +109,5 @@ try {
   }
 } finally {
   await broker.close()
-  rmSync(folder, { recursive: true })
+  removeFolder(folder)
 }

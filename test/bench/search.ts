@@ -4,14 +4,12 @@
 //   node test/bench/search.ts [MEGABYTES] [none|gzip|snappy|lz4|zstd]
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SearchLine } from '../../edge/search/messages.ts'
 import { startBroker } from '../../src/main.ts'
 import type { Codec } from '../../src/ports/compression.ts'
 import { build, utf8 } from '../record/support.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const [megabytes = '1000', codec = 'none'] = process.argv.slice(2)
 const PARTITIONS = 4
@@ -98,7 +96,7 @@ if (process.send !== undefined) {
   process.send(broker.http.port)
   process.once('disconnect', () => void broker.close())
 } else {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-search-bench-'))
+  const folder = newFolder('search-bench')
   const child = spawn(process.execPath, [import.meta.filename, folder], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   })
@@ -108,6 +106,6 @@ if (process.send !== undefined) {
   } finally {
     child.kill('SIGKILL')
     await once(child, 'exit')
-    rmSync(folder, { recursive: true, force: true })
+    removeFolder(folder)
   }
 }

@@ -1,10 +1,8 @@
 // Runs a broker as a child process, for tests of file descriptor and disk space limits.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { LAUNCHER } from '../support/launcher.ts'
 
-/** Path of the CLI entry point. */
-export const launcher: string = fileURLToPath(new URL('../../bin/stratalog', import.meta.url))
 const START_MS = 60_000
 
 /** A running broker process. */
@@ -23,7 +21,7 @@ export function startProcess(
   dataDir: string,
   options: { files?: number | null; flags?: readonly string[]; program?: string } = {},
 ): Promise<BrokerProcess> {
-  const { files = null, flags = [], program = launcher } = options
+  const { files = null, flags = [], program = LAUNCHER } = options
   const words = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const limit = files === null ? '' : `ulimit -n ${String(files)} && `
   const command = ['-c', `${limit}exec "$0" "$@"`, program, ...words, ...flags]

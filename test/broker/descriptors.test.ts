@@ -1,11 +1,10 @@
 // A broker must run and restart with fewer file descriptors than clients and partitions.
-import { mkdtemp, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { testFolder } from '../support/scratch.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { startProcess } from './broker-process.ts'
 
@@ -14,14 +13,13 @@ let running: BrokerProcess | null = null
 const idle: Socket[] = []
 
 beforeEach(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'stratalog-fds-'))
+  folder = testFolder()
 })
 
 afterEach(async () => {
   for (const socket of idle.splice(0)) socket.destroy()
   await running?.end('SIGKILL')
   running = null
-  await rm(folder, { recursive: true, force: true })
 })
 
 const start = async (files: number): Promise<Kafka> => {

@@ -1,12 +1,13 @@
 // Tests full and otherwise unusable data directories. The small in-memory file systems need root.
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { newFolder, removeFolder } from '../support/folders.ts'
+import { LAUNCHER } from '../support/launcher.ts'
 import type { BrokerProcess } from './broker-process.ts'
-import { launcher, startProcess } from './broker-process.ts'
+import { startProcess } from './broker-process.ts'
 
 const MiB = 1_048_576
 let folder: string
@@ -19,7 +20,7 @@ const mount = (...words: readonly string[]): boolean =>
 const obstacle = ((): string | null => {
   if (process.platform !== 'linux') return 'tmpfs is of Linux'
   if (process.getuid?.() !== 0) return 'only root can mount a disk'
-  const probe = fs.mkdtempSync(join(tmpdir(), 'stratalog-mount-'))
+  const probe = newFolder('mount')
   const mounted = spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', probe]).status === 0
   if (mounted) spawnSync('umount', [probe])
   fs.rmdirSync(probe)
@@ -27,7 +28,7 @@ const obstacle = ((): string | null => {
 })()
 
 beforeEach(() => {
-  folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-full-'))
+  folder = newFolder('full')
   fs.mkdirSync(join(folder, 'disk'))
 })
 
@@ -35,7 +36,7 @@ afterEach(async () => {
   await running?.end('SIGKILL')
   running = null
   if (obstacle === null) spawnSync('umount', [join(folder, 'disk')])
-  fs.rmSync(folder, { recursive: true, force: true })
+  removeFolder(folder)
 })
 
 /** Fills all free space on the disk. */
@@ -77,7 +78,7 @@ async function produce(kafka: Kafka, value: string): Promise<void> {
 /** All records, as the command line prints them. */
 function consume(): string[] {
   const words = ['consume', 'orders', '--until-end', '--bootstrap', running?.bootstrap ?? '']
-  const done = spawnSync(launcher, words, { encoding: 'utf8', timeout: 20_000 })
+  const done = spawnSync(LAUNCHER, words, { encoding: 'utf8', timeout: 20_000 })
   return `${done.stdout}${done.stderr}`.trim().split('\n')
 }
 

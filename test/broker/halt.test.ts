@@ -2,7 +2,6 @@
 // plants one in production code.
 import { spawn } from 'node:child_process'
 import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { AssertionError, assert } from '../../src/base/assert.ts'
@@ -12,6 +11,7 @@ import { PartitionLog } from '../../src/log/partition/partition-log.ts'
 import { LogStore } from '../../src/log/store/log-store.ts'
 import { startBroker } from '../../src/main.ts'
 import { SimCluster } from '../simulator/cluster.ts'
+import { testFolder } from '../support/scratch.ts'
 import { Client, Lab, batchOf, valuesIn } from './harness.ts'
 import { Api, createTopic, fetch as fetchRecords, produce } from './requests.ts'
 
@@ -156,7 +156,7 @@ test.each(['leader', 'follower'])('The cluster survives an assertion in a %s', (
 )
 
 test('The process exits with 1, although a timer is left', async () => {
-  const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+  const directory = testFolder()
   const source = (file: string): string => new URL(`../../src/${file}`, import.meta.url).href
   const plant = `import { AssertionError } from '${source('base/assert.ts')}'
     setInterval(() => {}, 1000)
@@ -174,6 +174,5 @@ test('The process exits with 1, although a timer is left', async () => {
     expect(said).toContain('broker halted by a bug')
   } finally {
     child.kill('SIGKILL')
-    fs.rmSync(directory, { recursive: true, force: true })
   }
 })

@@ -2,8 +2,6 @@
 // pipeline requests and write raw bytes. Tests observe only the socket.
 import * as fs from 'node:fs'
 import * as net from 'node:net'
-import * as os from 'node:os'
-import * as path from 'node:path'
 import { must } from '../../src/base/assert.ts'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -33,6 +31,7 @@ import type { Input, Schema } from '../../src/wire/schema.ts'
 import { build, readAll, utf8 } from '../record/support.ts'
 import { inProcessJobs } from '../sim/iceberg-jobs.ts'
 import { inProcessEngine } from '../sim/table-engine.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 /** Opens an in-process broker. Ports that the caller omits come from the platform. */
 export const openBroker = (
@@ -81,17 +80,6 @@ const namedStores = (
   { name: 'main', store },
   ...Object.entries(mirrors).map(([name, one]) => ({ name, store: one })),
 ]
-
-/** Wraps a store so that it stays open after the broker closes it. */
-export const keptOpen = (inner: ObjectStore): ObjectStore => ({
-  traits: inner.traits,
-  put: (...all) => inner.put(...all),
-  get: (...all) => inner.get(...all),
-  head: (...all) => inner.head(...all),
-  list: (...all) => inner.list(...all),
-  delete: (...all) => inner.delete(...all),
-  close: () => Promise.resolve(),
-})
 
 /** The request and response schemas of one API. */
 export interface Pair<Q, R> {
@@ -274,7 +262,7 @@ export class Lab {
     settings: Readonly<Record<string, string>> = {},
     logLevel: 'error' | 'silent' = 'error',
   ): Promise<Lab> {
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+    const directory = newFolder('data')
     const options: StartBrokerOptions = {
       dataDir: directory,
       kafka: { host: '127.0.0.1', port: 0 },
@@ -315,7 +303,7 @@ export class Lab {
   /** Simulates a kill by starting a broker on a copy of the live data. The caller closes it. */
   async killedCopy(change: (directory: string) => void = () => undefined): Promise<Lab> {
     const from = must(this.directory, 'directory')
-    const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+    const directory = newFolder('data')
     copyLiveDirectory(from, directory)
     change(directory)
     const options = { ...this.#options, dataDir: directory }
@@ -324,7 +312,7 @@ export class Lab {
 
   async close(): Promise<void> {
     await this.#stop()
-    if (this.directory !== null) fs.rmSync(this.directory, { recursive: true, force: true })
+    if (this.directory !== null) removeFolder(this.directory)
   }
 }
 

@@ -1,9 +1,9 @@
 // Tests that an idle broker releases the memory it used for large requests.
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { MiB } from '../../src/base/units.ts'
+import { testFolder } from '../support/scratch.ts'
 import { startProcess } from './broker-process.ts'
 
 const UPLOAD_BYTES = 15_000_000
@@ -19,7 +19,7 @@ test.runIf(process.platform === 'linux')(
   'uploads of 15 MB leave no more than the write cache behind',
   { timeout: 60_000 },
   async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'stratalog-idle-'))
+    const folder = testFolder()
     const flags = ['--set', `cache.bytes=${String(CACHE_MIB * MiB)}`]
     const broker = await startProcess(join(folder, 'data'), { flags })
     try {
@@ -41,7 +41,6 @@ test.runIf(process.platform === 'linux')(
         .toBeLessThan(before + CACHE_MIB + 32)
     } finally {
       await broker.end('SIGKILL')
-      await rm(folder, { recursive: true, force: true })
     }
   },
 )

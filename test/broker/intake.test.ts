@@ -1,6 +1,4 @@
 // A restarted broker drains the intake exactly once and in order. Receipts record the offsets.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { openLocalStore } from '../../adapters/object-store/local.ts'
@@ -13,6 +11,7 @@ import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
+import { testFolder } from '../support/scratch.ts'
 
 const crypto = createCrypto()
 const utf8 = new TextEncoder()
@@ -48,7 +47,7 @@ async function topicIn(
 }
 
 it('a broker drains records that gateways accepted while it was down', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-intake-'))
+  const dataDir = testFolder()
   let broker = await startIn(dataDir)
   try {
     const { id, store } = await topicIn(broker, dataDir)
@@ -71,12 +70,11 @@ it('a broker drains records that gateways accepted while it was down', async () 
     await store.close()
   } finally {
     await broker.close()
-    rmSync(dataDir, { recursive: true, force: true })
   }
 })
 
 it('a new producer continues while its first records are in the intake', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-intake-'))
+  const dataDir = testFolder()
   let broker = await startIn(dataDir)
   try {
     const { id, store } = await topicIn(broker, dataDir)
@@ -106,6 +104,5 @@ it('a new producer continues while its first records are in the intake', async (
     await store.close()
   } finally {
     await broker.close()
-    rmSync(dataDir, { recursive: true, force: true })
   }
 })

@@ -18,6 +18,7 @@ import { decodeSnapshot } from '../../src/cluster/snapshot.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { parseKey } from '../../src/tier/keys.ts'
 import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
+import { wrapped } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { Client, batchOf, openBroker, recordsIn } from './harness.ts'
 import type { TopicRef } from './requests.ts'
@@ -51,12 +52,8 @@ class Switched {
     const away = <T>(work: () => Promise<T>): Promise<T> =>
       this.isAway ? Promise.reject(new OperatingError('retry', `${url} is away`)) : work()
     this.store = {
+      ...wrapped(inner, away),
       traits: { ...inner.traits, url },
-      put: (key, body, options) => away(() => inner.put(key, body, options)),
-      get: (key, options) => away(() => inner.get(key, options)),
-      head: (key, call) => away(() => inner.head(key, call)),
-      list: (options) => away(() => inner.list(options)),
-      delete: (keys, call) => away(() => inner.delete(keys, call)),
       // The bucket must outlive the broker.
       close: () => Promise.resolve(),
     }

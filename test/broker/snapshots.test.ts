@@ -13,9 +13,10 @@ import type { Disk } from '../../src/ports/disk.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { decodeRecord } from '../../src/services/groups/core/records.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { commit } from './consumer.ts'
-import { Client, keptOpen, openBroker } from './harness.ts'
+import { Client, openBroker } from './harness.ts'
 import { Api, createTopic, type TopicRef } from './requests.ts'
 
 const SETTINGS = new Settings(

@@ -9,6 +9,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { wrapped } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { fetchUntil } from './consumer.ts'
 import { batchOf, Client, Lab, openBroker, recordsIn } from './harness.ts'
@@ -187,16 +188,11 @@ describe('a fetch from a slow archive', () => {
     let held: Promise<void> = Promise.resolve()
     let letGo = (): void => undefined
     const far: ObjectStore = {
-      traits: near.traits,
-      put: (...all) => near.put(...all),
+      ...wrapped(near),
       get: async (key, options) => {
         if (key.includes('/seg/')) await held
         return near.get(key, options)
       },
-      head: (...all) => near.head(...all),
-      list: (...all) => near.list(...all),
-      delete: (...all) => near.delete(...all),
-      close: () => near.close(),
     }
     const settings = new Settings(
       new Map([...Object.entries(SETTINGS), ['listeners', 'PLAINTEXT://127.0.0.1:0']]),

@@ -1,7 +1,7 @@
 // Tests that log lines with topic ids or object keys get topic names.
 import { expect, test } from 'vitest'
 import { withTopicNames } from '../../src/broker/telemetry/topic-name-logger.ts'
-import { Instruments } from '../tier/chaos/instruments.ts'
+import { SimTelemetry } from '../sim/telemetry.ts'
 
 const ID = '3f2504e0-4f89-41d3-9a0c-0305e82c3301'
 const KEY = `3f/${ID}/2/seg/00000000000000000017-4-0123456789abcdef.seg`
@@ -27,9 +27,7 @@ test.each([
   [undefined, undefined],
 ])('namingTopics() logs %j as %j', (fields, expected) => {
   const lines: unknown[] = []
-  const inner = Object.assign(new Instruments(), {
-    log: (_level: string, _event: string, logFields?: unknown) => void lines.push(logFields),
-  })
+  const inner = new SimTelemetry((_level, _event, logFields) => void lines.push(logFields))
   const telemetry = withTopicNames(inner, (id) => (id === ID ? 'orders' : undefined))
   telemetry.log('info', 'an event', fields)
   expect(lines).toEqual([expected])

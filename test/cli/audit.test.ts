@@ -1,16 +1,15 @@
 // Runs `audit verify` and `audit show` against a real broker, its topic and its files.
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, expect, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
 import { addressOf } from '../interop/broker.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 
-const root = mkdtempSync(join(tmpdir(), 'stratalog-audit-'))
-afterAll(() => rmSync(root, { recursive: true }))
+const root = suiteFolder()
 
 test('audit verifies the topic and the files, and finds tampering', async () => {
   const dataDir = join(root, 'data')

@@ -1,13 +1,13 @@
 // Runs `cluster verify` against real brokers with real files.
 import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { startBroker, type RunningBroker } from '../../src/main.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
-const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+const root = suiteFolder()
 const brokers: RunningBroker[] = []
 
 async function start(): Promise<void> {
@@ -43,7 +43,6 @@ function damage(nodeId: number, pattern: string, text: string): string {
 
 afterAll(async () => {
   await Promise.all(brokers.map((broker) => broker.close()))
-  fs.rmSync(root, { recursive: true })
 })
 
 test('A lone broker is verified, and rewrites its damaged journal', async () => {

@@ -1,12 +1,11 @@
 // Runs the `cluster` commands against real brokers on loopback. The tests share one cluster and
 // follow an operator who grows it from one broker, retires a broker, and then loses disks.
-import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 
 interface Status {
@@ -18,7 +17,7 @@ const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const PATIENT = { timeout: 20_000, interval: 100 }
 const VALUES = Array.from({ length: 40 }, (_, n) => `v${n + 10}`)
 
-const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+const root = suiteFolder()
 const running = new Map<number, RunningBroker>()
 const first = (): RunningBroker => must(running.get(1), 'Broker 1 runs')
 
@@ -65,7 +64,6 @@ const values = async () =>
 
 afterAll(async () => {
   await Promise.all([...running.keys()].map(stop))
-  fs.rmSync(root, { recursive: true })
 })
 
 describe('an operator', { timeout: 60_000 }, () => {

@@ -1,7 +1,4 @@
 // Tests `start --cores N`: the settings of each core, and the supervisor with real processes.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { choosePorts } from '../../src/cli/cores/free-ports.ts'
 import { planCores } from '../../src/cli/cores/plan.ts'
@@ -9,6 +6,7 @@ import { loadSettings } from '../../src/config/load.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { startBroker } from '../../src/main.ts'
 import { startProcess, type BrokerProcess } from '../broker/broker-process.ts'
+import { testFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 
 const valuesOf = (flags: readonly string[]) => new Settings(loadSettings({ flags }).values).broker
@@ -65,8 +63,7 @@ test("--cores refuses another broker's internal port instead of joining that bro
 })
 
 test('--cores 2 keeps old records, restarts a killed core and leaves no orphan', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-cores-'))
-  onTestFinished(() => rmSync(folder, { recursive: true, maxRetries: 5 }))
+  const folder = testFolder()
   const start = async (cores: string): Promise<BrokerProcess> => {
     const flags = ['--cores', cores, '--set', 'journal.file.bytes=4194304']
     const started = await startProcess(folder, { flags })

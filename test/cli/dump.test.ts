@@ -1,9 +1,8 @@
 // Tests `dump` on the files of a real broker. Every file must decode to the data that was written.
 // Each kind of corruption must produce a damage row and a failing exit code.
-import { copyFile, mkdtemp, readFile, readdir, rm, stat, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { copyFile, mkdtemp, readFile, readdir, stat, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
@@ -16,11 +15,12 @@ import { toArchived } from '../../src/services/queues/core/state/archive.ts'
 import { encodeState } from '../../src/services/queues/core/state/records.ts'
 import { NO_STATE } from '../../src/services/queues/core/state/shard.ts'
 import { encodeClusterSnapshot } from '../../src/tier/bucket/snapshot.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 import type { Outcome } from './harness.ts'
 
 const RECORDS = 3_000
-let folder: string
+const folder = suiteFolder()
 /** The broker's files after shutdown, and copies taken while it ran. */
 let closed: string[]
 let live: string[]
@@ -79,7 +79,6 @@ async function expectDamage(file: string): Promise<Row[]> {
 }
 
 beforeAll(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'stratalog-dump-'))
   const dataDir = join(folder, 'data')
   const local = { host: '127.0.0.1', port: 0 }
   const broker = await startBroker({ dataDir, kafka: local, http: local, logLevel: 'silent' })
@@ -100,8 +99,6 @@ beforeAll(async () => {
   await broker.close()
   closed = await filesBelow(dataDir)
 })
-
-afterAll(() => rm(folder, { recursive: true, force: true }))
 
 const segments = (): string[] => closed.filter((file) => file.endsWith('.seg'))
 

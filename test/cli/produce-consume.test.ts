@@ -1,14 +1,14 @@
 // Tests `produce` and `consume` against the fake cluster. Bytes, order and offsets must survive
 // rejected requests, lost connections and leader changes.
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { endTransactionMarker } from '../../src/record/control.ts'
+import { testFolder } from '../support/scratch.ts'
 import { startCluster } from './fake-handlers.ts'
 import { tools } from './fake-cluster.ts'
 import type { FakeCluster } from './fake-cluster.ts'
@@ -112,13 +112,12 @@ describe('produce', () => {
   })
 
   test('sends a file as one record, or cut by size, with headers', async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'stratalog-cli-'))
+    const folder = testFolder()
     const file = join(folder, 'data.bin')
     await writeFile(file, 'abc\ndef\ngh')
     const flags = ['--file', file, '--key', 'k', '--header', 'a=1', ...at()]
     await runCli(['produce', 'orders', ...flags])
     await runCli(['produce', 'orders', ...flags, '--record-bytes', '4'])
-    await rm(folder, { recursive: true })
     for (const more of [[], ['--record-bytes', '4']])
       expect((await runCli(['produce', 'orders', ...flags, ...more])).err).toContain('no such file')
     const { out } = await consumeAll('--format', 'json')

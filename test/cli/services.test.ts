@@ -1,12 +1,12 @@
 // Tests the service calls and the output of `start`, `config explain` and `dump` with fake
 // services.
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { ExplainedSetting } from '../../src/config/explain.ts'
 import type { FileDecoder, RunningBroker, StartOptions } from '../../src/cli/services.ts'
+import { testFolder } from '../support/scratch.ts'
 import { runCli } from './harness.ts'
 
 const address = { host: '127.0.0.1', port: 9092 }
@@ -107,7 +107,7 @@ test('config explain filters settings by prefix', async () => {
 })
 
 test('dump picks the decoder by name and first bytes, and prints each row', async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'stratalog-dump-'))
+  const folder = testFolder()
   const file = join(folder, '7.seg')
   await writeFile(file, 'SEGMENT data')
   const decoder: FileDecoder = {
@@ -130,5 +130,4 @@ test('dump picks the decoder by name and first bytes, and prints each row', asyn
   await writeFile(join(folder, 'other'), '')
   const other = await runCli(['dump', join(folder, 'other')], { services })
   expect(other.err).toContain('has an unknown format; dump reads segment')
-  await rm(folder, { recursive: true })
 })

@@ -1,15 +1,15 @@
 // Tests `tier restore --at`, `--dry-run` and `tier export` on a real broker's encrypted bucket.
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
 import { batchOf, Lab } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { until } from '../support/wait.ts'
 import { runCli } from './harness.ts'
 
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-restore-'))
+const folder = suiteFolder()
 const bucket = join(folder, 'bucket')
 const keys = join(folder, 'master.keys')
 const EARLIEST_PENDING = -6
@@ -56,7 +56,6 @@ beforeAll(async () => {
   )
   await lab.close()
 })
-afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
 test.each([
   [['--at', '2026-01-31T12:00:00'], 'a time with a zone'],

@@ -1,21 +1,21 @@
 // Tests `tier skip --bootstrap` with a running broker, after the bucket loses records that the
 // broker has already deleted locally.
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
 import { batchOf, Lab } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 import { until } from '../support/wait.ts'
 import { runCli } from './harness.ts'
 
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-skip-'))
+const folder = newFolder('skip')
 const store = ['--store', `file://${folder}`]
 const EARLIEST_LOCAL = -4
 const EARLIEST_PENDING = -6
 
-afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
+afterAll(() => removeFolder(folder))
 
 const tier = (...words: string[]) => runCli(['tier', ...words, ...store], { services })
 
@@ -94,7 +94,7 @@ test('lets a running leader resume archiving after lost offsets', async () => {
 }, 60_000)
 
 test('skips the records of lost packs, and no others', async () => {
-  fs.rmSync(folder, { recursive: true })
+  removeFolder(folder)
   fs.mkdirSync(folder)
   const settings = {
     'store.url': `file://${folder}`,

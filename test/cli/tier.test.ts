@@ -1,9 +1,8 @@
 // Tests the `tier` commands on the archive of a real broker, both intact and corrupted.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import { must } from '../../src/base/assert.ts'
@@ -16,13 +15,15 @@ import { headKey } from '../../src/tier/keys.ts'
 import { encodeHead } from '../../src/tier/manifest/head.ts'
 import { encodeOwner } from '../../src/tier/bucket/claim.ts'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, keptOpen, Lab } from '../broker/harness.ts'
+import { batchOf, Lab } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
+import { suiteFolder } from '../support/scratch.ts'
+import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { bare, entryAt } from '../tier/support.ts'
 import { runCli } from './harness.ts'
 
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-tier-'))
+const folder = suiteFolder()
 const bucket = join(folder, 'bucket')
 const url = `file://${bucket}`
 const RECORDS = 80
@@ -50,7 +51,6 @@ beforeAll(async () => {
   )
   await lab.close()
 })
-afterAll(() => fs.rmSync(folder, { recursive: true, force: true }))
 
 const files = (pattern: RegExp): string[] =>
   fs

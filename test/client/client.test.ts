@@ -1,17 +1,16 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { bundle } from '../../infra/release/bundle.ts'
 import { connect } from '../../src/client/client.ts'
+import { testFolder } from '../support/scratch.ts'
 import { openStage } from './stage.ts'
 
 it.each([
   ['connect', 6_250],
   ['Producer', 5_400],
 ])('%s weighs less than %i bytes in the bundle of a page', async (name, bytesMax) => {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-page-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const folder = testFolder()
   writeFileSync(join(folder, 'page.js'), `export { ${name} } from 'stratalog/client'`)
   const { gzipBytes, code } = await bundle(join(folder, 'page.js'))
   expect(gzipBytes).toBeLessThan(bytesMax)

@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { FormatError } from '../../src/base/errors.ts'
-import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
 import {
   SECURITY_FEATURE,
   featureFault,
@@ -14,12 +13,9 @@ import { securityRecords } from '../../src/cluster/security/security-image.ts'
 import type { SecurityRecord } from '../../src/cluster/security/security-records.ts'
 import { redactRecord } from '../../src/cluster/security/security-records.ts'
 import { decodeSnapshot, encodeBucketSnapshot, encodeSnapshot } from '../../src/cluster/snapshot.ts'
-import { Settings } from '../../src/config/settings.ts'
 import * as scram from '../../src/wire/messages/51-alter-user-scram-credentials.ts'
-import { simCrypto } from '../sim/crypto.ts'
-import { SimTelemetry } from '../sim/telemetry.ts'
 import { SimCluster } from '../simulator/cluster.ts'
-import { TOOLS } from '../simulator/records.ts'
+import { restoreTo } from '../simulator/restored.ts'
 import { cluster, fold } from './support.ts'
 
 const acl = {
@@ -154,20 +150,7 @@ test('A restore one second after a change has ACLs, roles and quotas, but no use
     await c.sleep(1000)
     for (const machine of c.machines) machine.wipe()
     const restored = c.addMachine()
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-      disk: restored.disk,
-      clock: c.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: c.bucket.connect(),
-    }
-    const warnings: string[] = []
-    await restoreCluster(
-      ports,
-      new Settings(new Map(Object.entries(restored.settings))),
-      (text) => void warnings.push(text),
-    )
+    const { warnings } = await restoreTo(c, restored)
     await restored.start()
     const image = restored.broker.member.image()
     expect(recordsOf(image)).toEqual(IN_BUCKET)

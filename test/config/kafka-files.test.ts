@@ -1,9 +1,6 @@
 // Tests that no ignored Kafka setting changes the meaning of the others: references, quorums, JAAS
 // users and variables, alone and in files like those of Strimzi, Bitnami and Kafka's image.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
 import { loadSettings } from '../../src/config/load.ts'
 import { jaasUsers } from '../../src/config/security/jaas.ts'
@@ -11,6 +8,7 @@ import { parseSettings } from '../../src/config/settings-file.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { startBroker } from '../../src/main.ts'
 import { admits, secured } from '../security/sasl/support.ts'
+import { testFolder } from '../support/scratch.ts'
 
 const FILES: Readonly<Record<string, string>> = {
   '/run/a.properties': '# keys\ntoken = 0123456789abcdef\nrack=r1\nnested=${env:ZONE}\nid=4',
@@ -137,8 +135,7 @@ describe('the file of one node among several', () => {
   ])('%j may', (text) => expect(load(text).foundingFault).toBeNull())
 
   test('is refused only with a new data directory', async () => {
-    const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-voters-'))
-    onTestFinished(() => rmSync(dataDir, { recursive: true }))
+    const dataDir = testFolder()
     const free = { host: '127.0.0.1', port: 0 }
     const options = { dataDir, kafka: free, http: free, logLevel: 'silent' } as const
     const small = { 'journal.file.bytes': '1048576' }

@@ -2,19 +2,17 @@
 // in memory. This test fails if the code of a feature joins the plain start: load that with `lazy`.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { LAUNCHER } from '../support/launcher.ts'
+import { testFolder } from '../support/scratch.ts'
 
-const LAUNCHER = join(import.meta.dirname, '../../bin/stratalog')
 const MODULES_MAX = 1200
 const PRINT_LOADS = `
   import { registerHooks } from 'node:module'
   registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
 
 test('a broker with default settings loads only what it needs', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-start-'))
+  const directory = testFolder()
   const addresses = ['--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const NODE_OPTIONS = `--import=data:text/javascript,${encodeURIComponent(PRINT_LOADS)}`
   const broker = spawn(LAUNCHER, ['start', '--data-dir', directory, ...addresses], {
@@ -24,7 +22,6 @@ test('a broker with default settings loads only what it needs', async () => {
   onTestFinished(async () => {
     broker.kill('SIGKILL')
     await exited
-    rmSync(directory, { recursive: true })
   })
   let printed = ''
   broker.stdout.on('data', (chunk) => (printed += String(chunk)))

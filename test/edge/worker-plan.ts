@@ -2,6 +2,7 @@
 // await their headers, and further ones queue. The free plan allows 50 subrequests per request.
 import type { Fetch } from '../../edge/upstream/discovery.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
+import { wrapped } from '../support/stores.ts'
 
 const WAITING_MAX = 6
 const SUBREQUESTS_MAX = 50
@@ -28,15 +29,7 @@ export class WorkerPlan {
 
   /** Wraps a store so that each operation counts as a subrequest. */
   counted(store: ObjectStore): ObjectStore {
-    return {
-      traits: store.traits,
-      close: () => store.close(),
-      put: (...args) => this.#send(() => store.put(...args)),
-      get: (...args) => this.#send(() => store.get(...args)),
-      head: (...args) => this.#send(() => store.head(...args)),
-      list: (...args) => this.#send(() => store.list(...args)),
-      delete: (...args) => this.#send(() => store.delete(...args)),
-    }
+    return wrapped(store, (send) => this.#send(send))
   }
 
   async #send<T>(send: () => Promise<T>): Promise<T> {

@@ -1,16 +1,15 @@
 // Tests key files and the commands that edit them.
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { openKeyring } from '../../src/cli/master-keys.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { parseKeyList } from '../../src/encryption/key-list.ts'
 import { startBroker } from '../../src/main.ts'
 import { runCli } from '../cli/harness.ts'
+import { suiteFolder } from '../support/scratch.ts'
 
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-key-'))
-afterAll(() => fs.rmSync(folder, { recursive: true }))
+const folder = suiteFolder()
 const key = (...words: string[]) => runCli(['key', ...words], { services })
 
 test('generate, rotate and activate never lose a key', async () => {

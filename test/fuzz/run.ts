@@ -3,10 +3,10 @@
 //   node test/fuzz/run.ts --target NAME --replay FILE
 // The limits are split among the selected targets. Prints one JSON line per target. Saves each
 // finding to a file, prints its replay command and exits with 1.
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { newFolder } from '../support/folders.ts'
 import { fuzz } from './engine.ts'
 import { savedCorpus, loadTargets } from './targets.ts'
 
@@ -52,7 +52,7 @@ for (const target of chosen) {
   console.info(JSON.stringify({ ...counts, seed, seconds: took, findings: findings.length }))
   for (const finding of findings) {
     found++
-    const file = join(mkdtempSync(join(tmpdir(), 'stratalog-fuzz-')), 'input')
+    const file = join(newFolder('fuzz'), 'input')
     writeFileSync(file, finding.input)
     console.info(`${finding.kind} in ${target.name}: ${finding.message}`)
     console.info(`replay: node test/fuzz/run.ts --target ${target.name} --replay ${file}`)

@@ -1,11 +1,11 @@
 // Tests the choice of lanes, and .ci/run on a repository of small stand-in lanes.
 import { execFileSync, spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { changedFiles, choose, parseLanes, readLanes } from '../../.ci/plan.ts'
 import type { Lane } from '../../.ci/plan.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const LANES = readLanes()
@@ -34,8 +34,8 @@ function play(lanes: readonly Lane[]): number {
 
 /** Returns a temporary folder with these files. */
 function folderOf(files: Record<string, string>): string {
-  const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-ci-'))
-  onTestFinished(() => fs.rmSync(folder, { recursive: true }))
+  const folder = newFolder('ci')
+  onTestFinished(() => removeFolder(folder))
   for (const [path, text] of Object.entries(files)) {
     fs.mkdirSync(dirname(join(folder, path)), { recursive: true })
     fs.writeFileSync(join(folder, path), text, { mode: 0o755 })

@@ -1,10 +1,10 @@
 // Tests when the console's bundle is built, on a console of one file.
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { buildConsole, BUNDLE } from '../../infra/console/build.ts'
+import { newFolder } from '../support/folders.ts'
 
 const repository = join(import.meta.dirname, '../..')
 let root = ''
@@ -16,7 +16,7 @@ function put(path: string, text: string): void {
 const bundle = (): string => fs.readFileSync(join(root, BUNDLE), 'utf8')
 
 beforeEach(() => {
-  root = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'stratalog-console-')))
+  root = fs.realpathSync(newFolder('console'))
   for (const path of ['bin/stratalog', 'infra/console/build.ts', 'deno.json']) {
     fs.cpSync(join(repository, path), join(root, path))
   }

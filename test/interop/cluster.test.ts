@@ -1,11 +1,10 @@
 // Runs unmodified kafkajs against three broker processes, and kills the ones that it depends on.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import kafkajs from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { type BrokerProcess, startProcess } from '../broker/broker-process.ts'
+import { testFolder } from '../support/scratch.ts'
 import { peerFlags } from './peers.ts'
 
 const WAIT = { timeout: 60_000 }
@@ -13,11 +12,10 @@ const topic = 'orders'
 const groupId = 'billing'
 
 test('kafkajs loses no record or commit when the leader and the coordinator are killed', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-kafkajs-'))
+  const directory = testFolder()
   const brokers = new Map<number, BrokerProcess>()
   onTestFinished(async () => {
     await Promise.all(Array.from(brokers.values(), (broker) => broker.end('SIGKILL')))
-    rmSync(directory, { recursive: true })
   })
   const common = [
     ...(await peerFlags(3)),

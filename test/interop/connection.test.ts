@@ -1,8 +1,5 @@
 // Tests client behaviour outside the message schemas: trailing bytes in a request, and closing
 // right after the last request.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { RunningBroker } from '../../src/main.ts'
@@ -12,10 +9,11 @@ import { produceRequest } from '../../src/wire/messages/00-produce.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { requestDecoded, frame, frameOf, sendAndClose } from './raw.ts'
 
 let broker: RunningBroker
-let dataDir: string
+const dataDir = suiteFolder()
 const free = { host: '127.0.0.1', port: 0 }
 const small = { 'journal.file.bytes': String(4 << 20), 'cache.bytes': String(32 << 20) }
 const tools = { compression: createCompression(), crypto: createCrypto() }
@@ -23,12 +21,10 @@ const three = [1, 2, 3].map((n) => ({ timestampMs: n, key: null, value: Uint8Arr
 
 beforeAll(async () => {
   // A real disk is slow enough for a client to disconnect before a partition opens.
-  dataDir = await mkdtemp(join(tmpdir(), 'stratalog-interop-'))
   broker = await startBroker({ dataDir, kafka: free, http: free, settings: small })
 })
 afterAll(async () => {
   await broker.close()
-  await rm(dataDir, { recursive: true, force: true })
 })
 
 const admin = async <T>(use: (admin: ReturnType<Kafka['admin']>) => Promise<T>): Promise<T> => {

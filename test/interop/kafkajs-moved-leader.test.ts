@@ -1,20 +1,18 @@
 // The drills' producer must keep every record when a leader moves, or they would blame the broker.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { Processes } from '../lanes/restore/processes.ts'
 import { readLogs } from '../simulator/restore/contents.ts'
 import { persist } from '../simulator/restore/site.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const PATIENCE = { timeout: 30_000 }
 
 test('a transaction keeps a partition that moves to the leader of its other one', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-moved-'))
+  const directory = newFolder('moved')
   const site = new Processes(directory, new Prng(1), {})
-  onTestFinished(() => site.close().then(() => rmSync(directory, { recursive: true })))
+  onTestFinished(() => site.close().then(() => removeFolder(directory)))
   await site.found(3)
   const admin = new Kafka({ brokers: site.addresses, logLevel: logLevel.NOTHING }).admin()
   onTestFinished(() => admin.disconnect())

@@ -80,7 +80,7 @@ describe('a partition that is damaged when the store opens', () => {
     const harness = await restart(old)
     await harness.verify(1)
     expect(harness.telemetry.events).toContain('error partition quarantined')
-    expect(JSON.stringify(harness.telemetry.fields)).toContain(SEGMENT)
+    expect(JSON.stringify(harness.telemetry.lines.map(({ fields }) => fields))).toContain(SEGMENT)
     await failsToOpen(harness)
     expect(harness.disk.peek(SEGMENT)).toEqual(damaged)
     // Appends to the other partition recycle the journal many times.

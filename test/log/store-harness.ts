@@ -11,30 +11,13 @@ import { PartitionReader } from '../../src/log/partition/partition-reader.ts'
 import type { PreviousRun } from '../../src/log/recovery/store-loss.ts'
 import type { LogRead } from '../../src/log/cache/log-read.ts'
 import type { Disk } from '../../src/ports/disk.ts'
-import type { Telemetry } from '../../src/ports/telemetry.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import type { SimDiskOptions } from '../sim/disk.ts'
 import { simCrypto } from '../sim/crypto.ts'
+import { SimTelemetry } from '../sim/telemetry.ts'
 import { crypto as real, joined, makeBatch } from './batches.ts'
 import { encrypted, encryptsHarnesses } from './encrypted/support.ts'
-
-/** Telemetry that records only log events. */
-export class QuietTelemetry implements Telemetry {
-  readonly events: string[] = []
-  counter(): { value: number } {
-    return { value: 0 }
-  }
-  histogram(): { observe: () => void } {
-    return { observe: () => undefined }
-  }
-  gauge(): void {}
-  readonly fields: unknown[] = []
-  log(level: string, event: string, fields?: unknown): void {
-    this.events.push(`${level} ${event}`)
-    this.fields.push(fields)
-  }
-}
 
 const KIB = 1024
 
@@ -141,7 +124,7 @@ export class Harness {
   readonly scheduler: Scheduler
   readonly clock: SimClock
   readonly disk: Disk
-  readonly telemetry = new QuietTelemetry()
+  readonly telemetry = new SimTelemetry()
   readonly models: Model[]
   readonly failures: Error[] = []
   store: LogStore
@@ -153,7 +136,7 @@ export class Harness {
     readonly disk: Disk
     readonly models: Model[]
     readonly store: LogStore
-    readonly telemetry: QuietTelemetry
+    readonly telemetry: SimTelemetry
     readonly failures: Error[]
   }) {
     this.scheduler = parts.scheduler
@@ -175,7 +158,7 @@ export class Harness {
   ): Promise<Harness> {
     const { scheduler, disk, ...run } = at
     const clock = new SimClock(scheduler)
-    const telemetry = new QuietTelemetry()
+    const telemetry = new SimTelemetry()
     const failures: Error[] = []
     const view = encryptsHarnesses() ? encrypted(disk, entropyOf(scheduler)) : disk
     const opening = LogStore.open(

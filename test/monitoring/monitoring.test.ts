@@ -1,7 +1,5 @@
 // Compares the alerts and dashboards with the metrics of a running cluster and with the runbook.
 // The `alerts` lane evaluates them in Prometheus.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { startGateway, type GatewayServer } from '../../edge/entry/server.ts'
@@ -11,10 +9,11 @@ import { PLACEHOLDER_BYTES } from '../../src/record/placeholder.ts'
 import { freeBasePort } from '../cli/security/ports.ts'
 import { parseMetrics, type Sample } from '../platform/exposition-parser.ts'
 import { startFakeS3Server } from '../stores/fake-s3.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { cli, SecuredCluster, SETTINGS } from './cluster.ts'
 import { ALERT_QUERIES, ALERTS, captures, DASHBOARD_QUERIES, read, type Query } from './files.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-monitoring-'))
+const directory = suiteFolder()
 const cluster = new SecuredCluster(directory, await freeBasePort())
 const s3 = await startFakeS3Server()
 const telemetry = createTelemetry({ level: 'silent', processMetrics: true })
@@ -129,7 +128,6 @@ afterAll(async () => {
   await gateway.close()
   await Promise.all(brokers.map((broker) => broker.close()))
   await s3.stop()
-  rmSync(directory, { recursive: true })
 }, 60_000)
 
 test('alerts and dashboards name only metrics, labels and values that a cluster has', () => {

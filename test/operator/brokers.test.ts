@@ -1,7 +1,6 @@
 // Runs the operator's observations and steps against real brokers in this process. A few lines
 // stand in for the StatefulSet, and a folder for each volume.
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { holdLevel, observeHealth } from '../../infra/operator/cluster/brokers.ts'
@@ -13,10 +12,11 @@ import { core, Kube } from '../../infra/operator/kube.ts'
 import { Client } from '../../src/manage/client/client.ts'
 import { type RunningBroker, startBroker } from '../../src/main.ts'
 import { runCli } from '../cli/harness.ts'
+import { suiteFolder } from '../support/scratch.ts'
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 })
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-operator-'))
+const folder = suiteFolder()
 const brokers = new Map<number, RunningBroker>()
 const volumes = new Map<number, 'lost' | 'deleting'>()
 const state = { shape: { pods: 3, allowsEvictions: true }, spread: 3 }
@@ -131,7 +131,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await Promise.all([...brokers.keys()].map(stop))
-  rmSync(folder, { recursive: true })
 })
 
 test('a new cluster is held at the level of its release, even before it has taken it', async () => {

@@ -11,6 +11,7 @@ import type { Schema } from '../../src/wire/schema.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimNetwork } from '../sim/network.ts'
+import { SimTelemetry } from '../sim/telemetry.ts'
 
 interface Body {
   readonly bytes: Uint8Array
@@ -35,12 +36,8 @@ export const OTHER: PeerMethod<Body, Body> = { ...ECHO, key: 2 }
 export const addressOf = (id: number): Address => ({ host: `b${id}`, port: 9192 })
 
 /** Returns a Telemetry that appends its log lines to `lines`. */
-export const loggingTo = (lines: string[]): Telemetry => ({
-  counter: () => ({ value: 0 }),
-  histogram: () => ({ observe: () => undefined }),
-  gauge: () => undefined,
-  log: (_, event, fields) => void lines.push(`${event} ${JSON.stringify(fields)}`),
-})
+export const loggingTo = (lines: string[]): Telemetry =>
+  new SimTelemetry((_, event, fields) => void lines.push(`${event} ${JSON.stringify(fields)}`))
 
 /** One broker of a rig. */
 export interface Node {

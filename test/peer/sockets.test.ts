@@ -1,17 +1,16 @@
 // Runs socket-check.ts on each runtime, and tests the validation of TLS files.
 import { execFile } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { startBroker } from '../../src/main.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 import { makeCertificate } from './certificates.ts'
 
 let folder: string
 
 beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'stratalog-tls-'))
+  folder = newFolder('tls')
   await makeCertificate(folder, 'ca')
   await makeCertificate(folder, 'other-ca')
   await makeCertificate(folder, 'broker', { by: 'ca', ip: '127.0.0.1' })
@@ -19,7 +18,7 @@ beforeAll(async () => {
   await makeCertificate(folder, 'foreign', { by: 'other-ca', ip: '127.0.0.1' })
 })
 
-afterAll(() => rmSync(folder, { recursive: true }))
+afterAll(() => removeFolder(folder))
 
 const tlsSettings = (cert: string, key: string, ca: string): Record<string, string> => ({
   'internal.tls.cert.file': join(folder, cert),

@@ -1,6 +1,5 @@
 // Tests the cluster options of `startBroker` and its listeners, on real loopback sockets.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { errorOf } from '../../edge/upstream/responses.ts'
@@ -9,6 +8,7 @@ import { freePorts } from '../interop/ports.ts'
 import type { HostPort, RunningBroker, StartBrokerOptions } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 import { runCli } from '../cli/harness.ts'
+import { newFolder, removeFolder } from '../support/folders.ts'
 
 const at = (port = 0): HostPort => ({ host: '127.0.0.1', port })
 
@@ -19,8 +19,8 @@ async function start(options: StartBrokerOptions): Promise<RunningBroker> {
 }
 
 function keyFile(text: string): string {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-key-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const folder = newFolder('key')
+  onTestFinished(() => removeFolder(folder))
   writeFileSync(join(folder, 'key'), text)
   return join(folder, 'key')
 }

@@ -1,11 +1,10 @@
 // Runs the platform checks and lock tests in a child process for each runtime.
 import { execFile } from 'node:child_process'
-import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { openDisk } from '../../src/platform/disk.ts'
+import { testFolder } from '../support/scratch.ts'
 import { startHolder } from './lock-holder-process.ts'
 
 const script = join(import.meta.dirname, 'runtime-check.ts')
@@ -25,7 +24,7 @@ for (const [runtime, flags] of commands) {
   })
 
   it(`lock() held on ${runtime} excludes this process until that one dies`, async () => {
-    const root = fs.mkdtempSync(join(tmpdir(), 'lock-'))
+    const root = testFolder()
     const { child, line } = startHolder(root, runtime)
     expect(await line).toBe('locked')
     const disk = await openDisk(root)
@@ -36,6 +35,5 @@ for (const [runtime, flags] of commands) {
     await (
       await disk.lock('LOCK')
     )()
-    fs.rmSync(root, { recursive: true })
   })
 }

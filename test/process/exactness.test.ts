@@ -1,6 +1,5 @@
 // Exactly once through pauses, lost requests and logs that go back. Mutants prove each scenario.
-import { cpSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
@@ -10,6 +9,7 @@ import { startBroker } from '../../src/main.ts'
 import { runCli } from '../cli/harness.ts'
 import { loadMutant } from '../mutants/load.ts'
 import { COMMIT_MUTANTS, MODEL_MUTANTS } from '../mutants/process.ts'
+import { suiteFolder } from '../support/scratch.ts'
 import { eventually } from '../support/wait.ts'
 import { SMALL, Stage, countsUpTo, isCommit } from './stage.ts'
 import type { Library, Options } from './stage.ts'
@@ -17,11 +17,10 @@ import type * as tasks from './tasks.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
-const root = mkdtempSync(join(tmpdir(), 'stratalog-exactness-'))
+const root = suiteFolder()
 const shared = await startBroker({ memory: true, settings: SMALL })
 afterAll(async () => {
   await shared.close()
-  rmSync(root, { recursive: true })
 })
 
 const onDisk = (dataDir: string, settings = {}) =>

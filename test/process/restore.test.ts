@@ -1,6 +1,5 @@
 // A restore to an earlier time, after compaction has passed that time in the processor's topics.
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
@@ -11,6 +10,7 @@ import { headKey } from '../../src/tier/keys.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
 import { runCli } from '../cli/harness.ts'
 import { TOOLS } from '../simulator/records.ts'
+import { testFolder } from '../support/scratch.ts'
 import { eventually } from '../support/wait.ts'
 import { SMALL, Stage } from './stage.ts'
 
@@ -23,7 +23,7 @@ const WORDS = ['a', 'b', 'c', 'd']
 test(
   'a restore takes a processor back to before the compaction of its state',
   async () => {
-    const root = mkdtempSync(join(tmpdir(), 'stratalog-process-restore-'))
+    const root = testFolder()
     const store = `file://${join(root, 'bucket')}`
     // Only the pace differs from the defaults.
     const settings = {
@@ -43,7 +43,6 @@ test(
     let broker = await start('old')
     onTestFinished(async () => {
       await broker.close()
-      rmSync(root, { recursive: true })
     })
     const stage = new Stage(broker)
     await stage.log.createTopic(stage.input, TIERED)

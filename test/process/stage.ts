@@ -1,12 +1,11 @@
 // Test fixture: processors, topics and outputs with a prefix of their own, on a given broker.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { rmSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import { connect, type Log, type LogRecord } from '../../src/client/client.ts'
 import { Processors } from '../../src/process/admin.ts'
 import * as library from '../../src/process/process.ts'
 import type { Processor, ProcessorOptions } from '../../src/process/process.ts'
+import { newFolder } from '../support/folders.ts'
 import { eventually } from '../support/wait.ts'
 
 export type Options = Partial<ProcessorOptions>
@@ -30,7 +29,7 @@ export class Stage {
   readonly name = `p${++serial}`
   readonly input = `${this.name}-in`
   readonly output = `${this.name}-out`
-  readonly folder = mkdtempSync(join(tmpdir(), 'stratalog-process-'))
+  readonly folder = newFolder('process')
   readonly warnings: string[] = []
   url: string
   readonly #library: Library

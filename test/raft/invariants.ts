@@ -5,10 +5,7 @@ import type { Membership, Voter } from '../../src/raft/membership.ts'
 import { decodeMembership } from '../../src/raft/membership.ts'
 import type { Entry, Message } from '../../src/raft/messages.ts'
 import type { Raft } from '../../src/raft/raft.ts'
-
-export class Violation extends Error {
-  override name = 'Violation'
-}
+import { Violation } from '../support/violation.ts'
 
 const check = (holds: boolean, text: string): void => {
   if (!holds) throw new Violation(text)

@@ -8,8 +8,9 @@ import { NO_MEMBERS, decodeMembership, membership } from '../../src/raft/members
 import type { Entry, HardState, Message, Snapshot } from '../../src/raft/messages.ts'
 import { Raft } from '../../src/raft/raft.ts'
 import type { Ready } from '../../src/raft/ready.ts'
+import { Violation } from '../support/violation.ts'
 import type { DiskModel } from './invariants.ts'
-import { InvariantChecker, Violation } from './invariants.ts'
+import { InvariantChecker } from './invariants.ts'
 import { options } from './support.ts'
 
 /** Deliberate bugs in the simulated driver. Bugs in the core are in test/mutants/raft.ts. */

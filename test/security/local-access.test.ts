@@ -1,9 +1,9 @@
 // Other users of a broker's machine must not get around its authentication.
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../src/main.ts'
+import { testFolder } from '../support/scratch.ts'
 
 const free = { host: '127.0.0.1', port: 0 }
 
@@ -19,8 +19,7 @@ test('A secured broker without a cluster key admits no other broker', async () =
 })
 
 test('Only the owner can read the metadata, which holds credentials', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-private-'))
-  onTestFinished(() => rmSync(dataDir, { recursive: true }))
+  const dataDir = testFolder()
   await (await startBroker({ dataDir, kafka: free, http: free })).close()
   expect(statSync(join(dataDir, 'raft')).mode & 0o777).toBe(0o700)
 })

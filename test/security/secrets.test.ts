@@ -15,7 +15,6 @@ import { environmentName, loadSettings, type Sources } from '../../src/config/lo
 import { loggable } from '../../src/platform/metrics/log-fields.ts'
 import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
 import * as m38 from '../../src/wire/messages/38-create-delegation-token.ts'
-import { launcher } from '../broker/broker-process.ts'
 import { Client } from '../broker/harness.ts'
 import { Api } from '../broker/requests.ts'
 import { runCli } from '../cli/harness.ts'
@@ -32,7 +31,8 @@ import {
   securedSettings,
 } from '../edge/secured/stage.ts'
 import { startFakeS3, type FakeS3 } from '../fakes/s3-server.ts'
-import { scratch } from '../stores/child.ts'
+import { newFolder } from '../support/folders.ts'
+import { LAUNCHER } from '../support/launcher.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 
@@ -48,7 +48,7 @@ const SENSITIVE = sensitive.flatMap(({ name, perListener }) =>
 /** Secrets of Kafka that have no row here, and a misspelling. */
 const FOREIGN = ['password.encoder.secret', 'ssl.key.pasword']
 
-const folder = scratch('secrets')
+const folder = newFolder('store-secrets')
 let s3: FakeS3
 let urls: string[]
 
@@ -187,7 +187,7 @@ it('credentials in a URL stay hidden in every setting, flag and log line', async
 
 /** Starts a server. `stop` returns all that it has printed. */
 async function serve(...argv: string[]) {
-  const child = spawn(launcher, [...argv, '--http', '127.0.0.1:0'])
+  const child = spawn(LAUNCHER, [...argv, '--http', '127.0.0.1:0'])
   const closed = once(child, 'close')
   let output = ''
   for (const stream of [child.stdout, child.stderr])

@@ -13,11 +13,6 @@ import { PackChecker } from './diskless/packs.ts'
 import type { Machine } from './machine.ts'
 import type { Plan, TopicPlan } from './plan.ts'
 
-/** A broken invariant. The message starts with its id. */
-export class Violation extends Error {
-  override name = 'Violation'
-}
-
 /** A topic with what the run has done to it. */
 export interface Topic extends TopicRef {
   /** Empty until its creation has succeeded. */

@@ -5,7 +5,8 @@ import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { freePort } from '../interop/ports.ts'
-import { scratch, startChild, type StoreServer } from './child.ts'
+import { newFolder } from '../support/folders.ts'
+import { startChild, type StoreServer } from './child.ts'
 
 /** The account and key that Azurite is documented to have. */
 const ACCOUNT = 'devstoreaccount1'
@@ -19,7 +20,7 @@ export async function startAzurite(pem?: string): Promise<StoreServer> {
   // Azurite ignores its flag for this. After 5 s it would close a connection under a busy test.
   const constants = pathToFileURL(join(dirname(main), 'utils/constants.js')).href
   const patient = `import all from '${constants}'; all.DEFAULT_BLOB_KEEP_ALIVE_TIMEOUT = 3600`
-  const directory = scratch('azurite')
+  const directory = newFolder('store-azurite')
   const port = await freePort()
   const child = await startChild(
     [

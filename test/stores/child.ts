@@ -1,10 +1,7 @@
 // Runs test servers as child processes. Picks a free port, waits for the server to listen, and
 // cleans up its process and files even if the test run dies first.
 import { spawn, type ChildProcess } from 'node:child_process'
-import * as fs from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const READY_MS = 30_000
@@ -24,9 +21,6 @@ export interface StoreServer {
   readonly wrongEnvironment?: Readonly<Record<string, string>>
   stop(): Promise<void>
 }
-
-/** A new empty directory. */
-export const scratch = (name: string): string => fs.mkdtempSync(join(tmpdir(), `store-${name}-`))
 
 /** Starts a server and waits for `port`. A startup error includes the server's last output. */
 export async function startChild(

@@ -6,7 +6,8 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../interop/ports.ts'
-import { scratch, startChild, type Child, type StoreServer } from './child.ts'
+import { newFolder } from '../support/folders.ts'
+import { startChild, type Child, type StoreServer } from './child.ts'
 
 const call = promisify(execFile)
 
@@ -24,7 +25,7 @@ const CAPABILITIES = [
 
 /** Starts a cluster with one bucket; takes some 20 s. */
 export async function startRgw(): Promise<StoreServer> {
-  const directory = scratch('rgw')
+  const directory = newFolder('store-rgw')
   const [monPort, port] = [await freePort(), await freePort()]
   const children: Child[] = []
   const stop = async (): Promise<void> => {

@@ -6,7 +6,8 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { AwsClient } from 'aws4fetch'
 import { freePort } from '../interop/ports.ts'
-import { scratch, startChild, type StoreServer } from './child.ts'
+import { newFolder } from '../support/folders.ts'
+import { startChild, type StoreServer } from './child.ts'
 
 const ROOT = { accessKeyId: 'root-for-tests', secretAccessKey: 'secret-for-tests' }
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
@@ -38,7 +39,7 @@ async function startService(...args: string[]): Promise<{ url: string; stop(): P
 
 /** Starts the server. Without `policy` the user has no rights. */
 export async function startVersityIam(policy?: string): Promise<IamServer> {
-  const directory = scratch('iam')
+  const directory = newFolder('store-iam')
   const folder = (name: string): string => fs.mkdtempSync(join(directory, name))
   const socket = join(directory, 'socket')
   const iam = await startService('iam', '--dir', folder('users'), '--private-ports', socket)

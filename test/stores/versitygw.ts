@@ -3,11 +3,12 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { freePort } from '../interop/ports.ts'
-import { scratch, startChild, type StoreServer } from './child.ts'
+import { newFolder } from '../support/folders.ts'
+import { startChild, type StoreServer } from './child.ts'
 
 /** Starts versitygw with one bucket, which is a folder of `directory`. */
 export async function startVersityGw(): Promise<StoreServer & { readonly directory: string }> {
-  const directory = scratch('versitygw')
+  const directory = newFolder('store-versitygw')
   const port = await freePort()
   fs.mkdirSync(join(directory, 'bucket'))
   const endpoint = `http://127.0.0.1:${String(port)}`

@@ -1,8 +1,6 @@
 // Tests the bucket work of three simulated brokers: archives, snapshots, the intake and restores.
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
-import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../src/config/settings.ts'
 import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
 import { decodeRecord } from '../../src/services/groups/core/records.ts'
 import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
@@ -14,10 +12,10 @@ import { Api, type TopicRef } from '../broker/requests.ts'
 import { GROUPS, commit, committed } from '../services/groups/sim-groups.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimBucket } from '../sim/object-store.ts'
-import { SimTelemetry } from '../sim/telemetry.ts'
 import { succeeded } from '../simulator/client.ts'
 import { SimCluster, formatLine, type SimClusterOptions } from '../simulator/cluster.ts'
 import { TOOLS, encodeBatch } from '../simulator/records.ts'
+import { restoreTo } from '../simulator/restored.ts'
 
 const SEED = Number(process.env['SIM_SEED'] ?? 1)
 const SETTINGS = {
@@ -193,17 +191,7 @@ describe('a shared bucket', () => {
       await c.sleep(3_000)
       for (const machine of c.machines) machine.wipe()
       const first = c.addMachine()
-      const ports = {
-        ...TOOLS,
-        crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-        disk: first.disk,
-        clock: c.clock,
-        telemetry: new SimTelemetry(() => undefined),
-        store: c.bucket.connect(),
-      }
-      const warnings: string[] = []
-      const settings = new Settings(new Map(Object.entries(first.settings)))
-      await restoreCluster(ports, settings, (text) => void warnings.push(text))
+      const { warnings } = await restoreTo(c, first)
       expect(warnings.join()).toContain('min.insync.replicas=2')
       await first.start()
       await archive(c, topic, 'd')

@@ -4,8 +4,6 @@ import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { leaderEpoch } from '../../src/base/units.ts'
-import { restoreCluster } from '../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../src/config/settings.ts'
 import { auditPartition } from '../../src/tier/audit/audit-partition.ts'
 import { purgeLimitOf, withMark } from '../../src/tier/compacted/rules.ts'
 import { headKey } from '../../src/tier/keys.ts'
@@ -19,10 +17,10 @@ import { logOf } from '../replication/segment-damage.ts'
 import { bytes, withTable } from '../services/tables/broker/support.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimBucket } from '../sim/object-store.ts'
-import { SimTelemetry } from '../sim/telemetry.ts'
 import { currentValues, readBucket } from '../simulator/checks/bucket.ts'
 import { alter } from '../simulator/directed/support.ts'
 import { TOOLS, encodeBatch, type FetchedRecord } from '../simulator/records.ts'
+import { restoreTo } from '../simulator/restored.ts'
 
 const SETTINGS = {
   'remote.storage.enable': 'true',
@@ -111,16 +109,7 @@ class Keys {
     for (const machine of cluster.machines) machine.wipe()
     const machine = cluster.addMachine()
     machine.bucket = bucket
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-      disk: machine.disk,
-      clock: cluster.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: bucket.connect(),
-    }
-    const settings = new Settings(new Map(Object.entries(machine.settings)))
-    expect((await restoreCluster(ports, settings, () => 0)).emptyTopics).toEqual([])
+    expect((await restoreTo(cluster, machine, bucket.connect())).emptyTopics).toEqual([])
     await machine.start()
     return machine.id
   }

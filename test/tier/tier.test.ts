@@ -6,8 +6,8 @@ import type { TierTask, PartitionTier } from '../../src/tier/partition-tier.ts'
 import { Tier, type TieredPartition } from '../../src/tier/tier.ts'
 import { Harness } from '../log/store-harness.ts'
 import { SimBucket } from '../sim/object-store.ts'
+import { SimTelemetry } from '../sim/telemetry.ts'
 import { archived } from './bed.ts'
-import { Instruments } from './chaos/instruments.ts'
 import { seeded } from './support.ts'
 
 const CHECK_MS = 100
@@ -27,7 +27,7 @@ it('merges every partition in turn without blocking other stores', async () => {
       clock,
       disk,
       crypto: seeded(1),
-      telemetry: new Instruments(),
+      telemetry: new SimTelemetry(),
       cache: null,
       claim: () => Promise.resolve(),
       confirm: () => Promise.resolve(),

@@ -1,22 +1,19 @@
 // A broker that cannot use its data directory or address must print one error, exit with a failure
 // code and change no files.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
+import { testFolder } from '../../support/scratch.ts'
 
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 const free = { host: '127.0.0.1', port: 0 }
 let directory: string
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'stratalog-refused-'))
+  directory = testFolder()
 })
-
-afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 /**
  * Lists all files with their times and, if small, their contents. The lock file is not read,
@@ -40,7 +37,7 @@ function start(...flags: readonly string[]): {
 } {
   const common = ['start', '--data-dir', directory, '--http', '127.0.0.1:0']
   const kafka = flags.includes('--kafka') ? [] : ['--kafka', '127.0.0.1:0']
-  const done = spawnSync(launcher, [...common, ...kafka, ...flags], {
+  const done = spawnSync(LAUNCHER, [...common, ...kafka, ...flags], {
     encoding: 'utf8',
     timeout: 60_000,
   })

@@ -1,16 +1,15 @@
 // Runs `apply` against three brokers, through interrupts and the stop of the broker that it uses.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { type RunningBroker, startBroker } from '../../../src/main.ts'
+import { suiteFolder } from '../../support/scratch.ts'
 import { runCli, type RunOptions } from '../harness.ts'
 import { resource } from './samples.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const PATIENT = { timeout: 120_000, interval: 200 }
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-apply-'))
+const folder = suiteFolder()
 const brokers: RunningBroker[] = []
 
 function run(line: string, options: RunOptions = {}) {
@@ -42,7 +41,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await Promise.all(brokers.map((broker) => broker.close()))
-  rmSync(folder, { recursive: true })
 })
 
 test('replicas grow and shrink together with their quorum, and match at once', async () => {

@@ -6,7 +6,7 @@ import { dirname } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { LEASE } from '../../../src/manage/apply/lock.ts'
-import { launcher } from '../../broker/broker-process.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { Stage } from '../security/stage.ts'
 import { resource, rule } from './samples.ts'
 
@@ -400,7 +400,7 @@ test("an older version's user keeps its certificates while another set has it", 
 test('a run whose output is cut off fails', async () => {
   save('a.yaml', resource('Topic', folder))
   const words = ['apply', folder, '--check', '--profile', 'secure/admin/profile.yaml']
-  const child = spawn(launcher, words, { cwd: stage.folder, stdio: ['ignore', 'pipe', 'ignore'] })
+  const child = spawn(LAUNCHER, words, { cwd: stage.folder, stdio: ['ignore', 'pipe', 'ignore'] })
   child.stdout.destroy()
   expect(await once(child, 'exit')).toEqual([1, null])
 }, 120_000)

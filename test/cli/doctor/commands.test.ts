@@ -1,7 +1,6 @@
 // Runs `doctor` on real directories, certificates and brokers. The faults that need root are in
 // test/lanes/doctor.
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, assert, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { Client } from '../../../src/manage/client/client.ts'
@@ -10,6 +9,7 @@ import { gatherCluster } from '../../../src/cli/doctor/cluster-facts.ts'
 import type { Finding } from '../../../src/cli/doctor/finding.ts'
 import { issueCertificate } from '../../../src/manage/secure/certificates.ts'
 import { startBroker, type StartBrokerOptions } from '../../../src/main.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { runCli } from '../harness.ts'
 
 const DAY_MS = 86_400_000
@@ -18,8 +18,8 @@ const PATIENT = { timeout: 30_000, interval: 200 }
 let root = ''
 
 beforeEach(() => {
-  root = fs.mkdtempSync(join(tmpdir(), 'stratalog-'))
-  onTestFinished(() => fs.rmSync(root, { recursive: true }))
+  root = newFolder('data')
+  onTestFinished(() => removeFolder(root))
   // Hides the system's timedatectl.
   vi.stubEnv('PATH', root)
 })

@@ -1,15 +1,15 @@
 // Runs `secure init` in a temporary folder, and its broker and command lines in this process.
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { type RunningBroker, startBroker } from '../../../src/main.ts'
+import { newFolder } from '../../support/folders.ts'
 import { type Outcome, runCli, type RunOptions } from '../harness.ts'
 import { freeBasePort } from './ports.ts'
 
 /** In a command line, `~` stands for the temporary folder. */
 export class Stage {
-  readonly folder = mkdtempSync(join(tmpdir(), 'stratalog-secure-'))
+  readonly folder = newFolder('secure')
   port = 0
   #broker: RunningBroker | undefined
 

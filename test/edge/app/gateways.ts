@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { R2Binding } from '../../../adapters/object-store/r2.ts'
 import { must } from '../../../src/base/assert.ts'
-import { scratch } from '../../stores/child.ts'
+import { newFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { WORKER, startWorker } from '../worker.ts'
 
 /** The upstreams and auth settings of a test gateway. */
@@ -50,7 +51,6 @@ export class Fleet {
   }
 }
 
-const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
 /** Long enough for a cold runtime on a busy machine. */
 const START_MS = 30_000
 
@@ -58,7 +58,7 @@ async function onRuntime(
   runtime: string,
   { store, environment, brokers, auth }: GatewayOptions,
 ): Promise<Gateway> {
-  const folder = scratch('gateway')
+  const folder = newFolder('store-gateway')
   const authFile = join(folder, 'auth.yaml')
   fs.writeFileSync(authFile, JSON.stringify(auth))
   const words = ['gateway', '--http', '127.0.0.1:0', '--store', store]

@@ -7,8 +7,8 @@ import { buffer } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { startBroker } from '../../../src/main.ts'
-import { scratch } from '../../stores/child.ts'
 import { startStoreServer } from '../../stores/server.ts'
+import { newFolder } from '../../support/folders.ts'
 import { jsonOf } from '../support.ts'
 import { GatewayClient } from './gateway-client.ts'
 import { Fleet, RUNTIMES } from './gateways.ts'
@@ -48,7 +48,7 @@ async function lossyProxy(): Promise<{ url: string; target: string | null; lost:
 
 test('puts and deletes wait in the intake, and are merged once', { timeout: 180_000 }, async () => {
   const [store, proxy, fleet] = [await startStoreServer('fake-s3'), await lossyProxy(), new Fleet()]
-  const dataDir = scratch('tables')
+  const dataDir = newFolder('store-tables')
   const settings = { ...EAGER, 'encryption.key': KEY }
   const options = { dataDir, store: store.url, environment: store.environment, settings }
   let broker = await startBroker(options)

@@ -23,7 +23,7 @@ import { encodeHead } from '../../../src/tier/manifest/head.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { encodePage } from '../../../src/tier/manifest/page.ts'
 import { summaryOf } from '../../../src/tier/manifest/summary.ts'
-import { scratch } from '../../stores/child.ts'
+import { newFolder } from '../../support/folders.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { ADMIN, key, openStage, ports, type Door, type Stage } from '../secured/stage.ts'
 import { jsonOf } from '../support.ts'
@@ -32,7 +32,7 @@ import { watched } from './watched.ts'
 
 const { crypto } = ports
 const keyring = keyringOf(7)
-const folder = scratch('inventory')
+const folder = newFolder('store-inventory')
 const KEYS = { all: ['read:*', 'write:*'], orders: ['read:orders'], writer: ['write:orders'] }
 const as =
   (door: Door, credentials: Record<string, string>): Send =>

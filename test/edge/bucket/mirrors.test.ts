@@ -12,6 +12,7 @@ import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import { wrapped } from '../../support/stores.ts'
 import { valuesOf, type Http } from '../cluster/stage.ts'
 
 type Name = 'main' | 'cold'
@@ -40,18 +41,14 @@ function faulty(
     return fault() === 'hung' ? new Promise(() => undefined) : call()
   }
   return {
-    traits: store.traits,
+    ...wrapped(store, unless),
     get: async (key, options) => {
       const found = await unless(() => store.get(key, options))
       return found && fault() === 'damaged'
         ? { ...found, bytes: found.bytes.map((byte) => ~byte) }
         : found
     },
-    head: (key, call) => unless(() => store.head(key, call)),
-    list: (options) => unless(() => store.list(options)),
-    put: (key, body, options) => unless(() => store.put(key, body, options)),
     delete: (keys, call) => store.delete(keys, call),
-    close: () => store.close(),
   }
 }
 

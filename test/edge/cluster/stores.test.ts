@@ -1,12 +1,8 @@
 // A gateway whose stores are no longer those of the brokers must not use them in silence.
 import { expect, test } from 'vitest'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
-import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { TOOLS } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
 
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
@@ -83,15 +79,7 @@ test('the old main store serves no read and takes no records after a restore fro
     const restored = cluster.addMachine()
     restored.bucket = cold
     restored.brokerOptions = { http: { host: restored.host, port: 8080 } }
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-      disk: restored.disk,
-      clock: cluster.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: cold.connect(),
-    }
-    await restoreCluster(ports, new Settings(new Map(Object.entries(restored.settings))), () => {})
+    await restoreTo(cluster, restored, cold.connect())
     await restored.start()
     await cluster.sleep(5_000)
     const brokers = [`http://${restored.host}:8080`]

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { loadSettings } from '../../../src/config/load.ts'
 import { startBroker } from '../../../src/main.ts'
 import { trustingFetch } from '../../../src/platform/http/trusting-fetch.ts'
-import { launcher } from '../../broker/broker-process.ts'
 import { makeCertificate } from '../../peer/certificates.ts'
-import { scratch } from '../../stores/child.ts'
+import { newFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import {
   ADMIN,
   basic,
@@ -27,7 +27,7 @@ import {
 
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 60_000 })
 
-const folder = scratch('https')
+const folder = newFolder('store-https')
 const file = (name: string): string => join(folder, name)
 const WRITE = 'POST /v1/topics/orders/records'
 afterAll(() => fs.rmSync(folder, { recursive: true }))
@@ -150,7 +150,7 @@ describe('over HTTPS', () => {
     ]
     const env = { ...process.env, STRATALOG_RUNTIME: runtime }
     const child = spawn(
-      launcher,
+      LAUNCHER,
       ['gateway', '--http', '127.0.0.1:0', '--brokers', url, ...login, ...tls],
       { env },
     )

@@ -26,7 +26,7 @@ import { alterRolesRequest, alterRolesResponse } from '../../../src/wire/roles.t
 import { Client } from '../../broker/harness.ts'
 import { acl } from '../../security/acl/support.ts'
 import { CLAIMS, signer } from '../../security/sasl/issuer.ts'
-import { scratch } from '../../stores/child.ts'
+import { newFolder } from '../../support/folders.ts'
 import { startWorker } from '../worker.ts'
 
 export type Credentials = Readonly<Record<string, string>>
@@ -170,7 +170,7 @@ export async function securedSettings(folder: string, { users = [], keys = {} }:
 }
 
 export async function openStage(options: StageOptions) {
-  const folder = scratch('secured')
+  const folder = newFolder('store-secured')
   const { settings, issuer, write } = await securedSettings(folder, options)
   const broker = await startBroker({
     memory: true,

@@ -2,11 +2,9 @@
 // Worker.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { startWorker } from '../worker.ts'
-
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 
 /** A running server. */
 export interface Place {
@@ -34,7 +32,7 @@ export function openPlace(kind: (typeof PLACES)[number], broker: Place): Promise
 async function openGateway(runtime: string, { url: brokers }: Place): Promise<Place> {
   const words = ['gateway', '--http', '127.0.0.1:0', '--brokers', brokers]
   const env = { ...process.env, STRATALOG_RUNTIME: runtime }
-  const child = spawn(launcher, words, { env, stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(LAUNCHER, words, { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const ended = once(child, 'close')
   const [ready] = (await once(child.stdout, 'data')) as [Uint8Array]
   const url = `http://${/http=(\S+)/.exec(String(ready))?.[1] ?? ''}`

@@ -1,13 +1,11 @@
 // Checks with the protocol's public client that streams survive a broker and gateway restart.
 import { DurableStream, IdempotentProducer, stream } from '@durable-streams/client'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
 import { serve, type HttpServer } from '../../../src/platform/http-server.ts'
 import { openBroker } from '../../broker/harness.ts'
+import { testFolder } from '../../support/scratch.ts'
 import { gatewayOver } from './support.ts'
 
 let directory: string
@@ -25,12 +23,11 @@ const stop = async (): Promise<void> => {
 const url = (path: string): string => `http://127.0.0.1:${String(server.port)}/v1/stream/${path}`
 
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'streams-'))
+  directory = testFolder()
   await start()
 })
 afterEach(async () => {
   await stop()
-  await rm(directory, { recursive: true })
 })
 
 test('a restarted broker has the streams with all that they remember', async () => {

@@ -3,7 +3,6 @@
 import { createHash } from 'node:crypto'
 import * as fs from 'node:fs'
 import * as http from 'node:http'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import * as z from 'zod/mini'
 import { EVENTS, GATEWAY_PATHS, LOGIN_REQUEST } from '../../../edge/policy/messages.ts'
@@ -15,6 +14,7 @@ import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api, produce } from '../../broker/requests.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { mutate } from '../mutate.ts'
 import { forgedNote } from './forged-notes.ts'
 import type { Report } from './report.ts'
@@ -95,7 +95,7 @@ const GATEWAY_ROUTES: readonly Operation[] = [
 
 /** Runs one seed. It chooses a lone broker or two, with or without security. */
 export async function fuzzHttp(seed: number, rounds: number): Promise<Report> {
-  const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-'))
+  const folder = newFolder('data')
   const brokers: RunningBroker[] = []
   const run = new Run(brokers, new Values(new Prng(seed)))
   const failures: Error[] = []
@@ -117,7 +117,7 @@ export async function fuzzHttp(seed: number, rounds: number): Promise<Report> {
     run.agent.destroy()
     await Promise.allSettled(brokers.map((broker) => broker.close()))
     unwatch()
-    fs.rmSync(folder, { recursive: true, force: true })
+    removeFolder(folder)
   }
   if (failures[0] !== undefined) throw failures[0]
   return run.report

@@ -5,7 +5,6 @@
 // Each cluster has been through a crash of one broker. `stopped` ends with SIGTERM.
 // `killed` ends with SIGKILL and has acknowledged records in its journals.
 import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
@@ -13,6 +12,7 @@ import { type BrokerProcess, startProcess } from '../../broker/broker-process.ts
 import { type Caller, Client } from '../../broker/harness.ts'
 import { newProducer } from '../../broker/requests.ts'
 import { peerFlags } from '../../interop/peers.ts'
+import { newFolder } from '../../support/folders.ts'
 import { defaultsOf, topicStates } from '../release/state.ts'
 import { archived, commit, fill, join, type Ledger, makeTopics } from '../release/writes.ts'
 import { pack, put, setDefault, SETTINGS } from '../release/writes.ts'
@@ -22,7 +22,7 @@ import { routed } from './routing.ts'
 const program = path.join(must(process.argv[2], 'Name the checkout'), 'bin/stratalog')
 
 async function make(name: 'stopped' | 'killed'): Promise<void> {
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
+  const root = newFolder('golden')
   const peers = (await peerFlags(IDS.length)).filter((word) => word !== '--peer')
   const brokers = new Map<number, BrokerProcess>()
   process.on('exit', () => brokers.forEach(({ child }) => child.kill('SIGKILL')))

@@ -2,7 +2,6 @@
 // offsets, sessions and producers would otherwise expire.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
@@ -15,6 +14,7 @@ import type { Clock } from '../../../src/ports/clock.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { Client, copyLiveDirectory, openBroker } from '../../broker/harness.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import type { GoldenState } from './state.ts'
 
 /** Disables compaction, so that records do not change during a test. */
@@ -37,7 +37,7 @@ const toCurrentFormat = (name: string, value: unknown): unknown =>
 
 /** Unpacks an archive into a new folder. The clock starts at the archive's creation time. */
 export function unpack(archive: URL): { root: string; state: GoldenState; clock: Clock } {
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
+  const root = newFolder('golden')
   execFileSync('tar', ['-xzf', fileURLToPath(archive), '-C', root])
   const text = fs.readFileSync(path.join(root, 'state.json'), 'utf8')
   const state = JSON.parse(text, toCurrentFormat) as GoldenState
@@ -113,6 +113,6 @@ export class Golden {
 
   async close(): Promise<void> {
     await this.stop()
-    fs.rmSync(this.root, { recursive: true, force: true })
+    removeFolder(this.root)
   }
 }

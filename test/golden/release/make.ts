@@ -8,12 +8,12 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import * as fs from 'node:fs'
-import * as os from 'node:os'
 import * as path from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { must } from '../../../src/base/assert.ts'
 import { Client } from '../../broker/harness.ts'
 import { Api, newProducer } from '../../broker/requests.ts'
+import { newFolder } from '../../support/folders.ts'
 import { defaultsOf, type GoldenState, topicStates } from './state.ts'
 import { archived, commit, fill, join, type Ledger, makeTopics } from './writes.ts'
 import { pack, put, setDefault, SETTINGS } from './writes.ts'
@@ -57,7 +57,7 @@ async function end({ child, client }: RunningBroker, signal: 'SIGTERM' | 'SIGKIL
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 async function make(name: 'stopped' | 'killed', suffix = ''): Promise<void> {
-  const root = fs.mkdtempSync(path.join(os.tmpdir(), 'stratalog-golden-'))
+  const root = newFolder('golden')
   fs.mkdirSync(path.join(root, 'bucket'))
   const groups: Ledger = {}
   const members: Record<string, string[]> = {}

@@ -4,8 +4,8 @@ import * as fs from 'node:fs'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
-import { scratch } from '../../stores/child.ts'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder } from '../../support/folders.ts'
 import { BrokerProcess } from '../support/durability.ts'
 import { stopCleanly } from '../tier-clouds/stage.ts'
 import { startAws } from './aws.ts'
@@ -50,7 +50,7 @@ describe.each(['aws', 'azure', 'gcp'] as const)('%s:', (name) => {
 
   beforeAll(async () => {
     cloud = await CLOUDS[name]()
-    directory = scratch('roles')
+    directory = newFolder('store-roles')
     // The SDKs must find no identity but the emulated one.
     for (const variable of Object.keys(process.env)) {
       if (/^(AWS|AZURE|GOOGLE|GCE|CLOUDSDK|IDENTITY|MSI|IMDS)_|_proxy$/i.test(variable))

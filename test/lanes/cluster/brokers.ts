@@ -7,14 +7,12 @@ import {
   appendFileSync,
   closeSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
   readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -23,10 +21,11 @@ import { Client } from '../../../src/manage/client/client.ts'
 import { surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
 import { partitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import type { Survey } from '../../../src/cluster/health/survey.ts'
+import { newFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { untilNone } from '../../support/wait.ts'
 import { addressOf, createNetwork, onHost } from './network.ts'
 
-const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
 const KAFKA_PORT = 9092
 
 /** A broker's address for clients. */
@@ -43,7 +42,7 @@ interface Running {
 /** The brokers of one lane. Their ids start at 1. */
 export class Brokers {
   readonly ids: readonly number[]
-  readonly directory: string = mkdtempSync(join(tmpdir(), 'stratalog-cluster-'))
+  readonly directory: string = newFolder('cluster')
   /** Settings for every later start, as `key=value`. */
   readonly settings: string[] = ['network.unauthenticated.allow=true']
   /** The URL of a broker's bucket. */

@@ -2,20 +2,13 @@
 // that fails keeps its directory, and so does any run with LANE_KEEP. lane.txt tells its story.
 //   endurance.ts [--minutes N] [--calm-seconds N] [--outage-seconds N] [--seed S] [--out DIR]
 //                [--faults PATTERN]
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { connect } from '../../../src/client/client.ts'
+import { newFolder } from '../../support/folders.ts'
 import { untilNone } from '../../support/wait.ts'
 import { createNetwork } from '../cluster/network.ts'
 import { Audit } from './audit.ts'
@@ -47,7 +40,7 @@ const { values } = parseArgs({
   },
 })
 const minutes = Number(values.minutes)
-const site = new Site(mkdtempSync(join(tmpdir(), 'stratalog-endurance-')))
+const site = new Site(newFolder('endurance'))
 const out = values.out ?? site.directory
 const faults = new Faults(
   site,

@@ -5,17 +5,17 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setDefaultCACertificates } from 'node:tls'
 import { promisify } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { MiB } from '../../../src/base/units.ts'
 import type { ConnectOptions } from '../../../src/client/client.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { untilNone } from '../../support/wait.ts'
 import { Middlebox } from '../tier-clouds/middlebox.ts'
 
-const LAUNCHER = resolve(import.meta.dirname, '../../../bin/stratalog')
 const PROXY_PORT = 9000
 const COMMAND_MS = 180_000
 

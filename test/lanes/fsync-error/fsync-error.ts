@@ -2,11 +2,11 @@
 // keep every acknowledged record. It must not retry, because a second fsync succeeds without
 // writing anything.
 //   node test/lanes/fsync-error/fsync-error.ts [--rounds N]
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { untilNone } from '../../support/wait.ts'
 import { BrokerProcess, Load, cli } from '../support/durability.ts'
 
@@ -17,7 +17,7 @@ const STOP_WITHIN_MS = 30_000
 let broken = 0
 let stopped = 0
 for (let round = 0; round < rounds && broken === 0; round++) {
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-fsync-'))
+  const directory = newFolder('fsync')
   const port = await freePort()
   const data = join(directory, 'data')
   const healthy = new BrokerProcess(data, port)
@@ -55,7 +55,7 @@ for (let round = 0; round < rounds && broken === 0; round++) {
   } finally {
     await failing.stop('SIGKILL')
     await healthy.stop('SIGKILL')
-    rmSync(directory, { recursive: true, force: true })
+    removeFolder(directory)
   }
 }
 console.info(JSON.stringify({ lane: 'fsync-error', rounds, stopped, broken }))

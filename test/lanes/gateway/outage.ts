@@ -4,14 +4,13 @@
 import { ok } from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { forEachConcurrent } from '../../../src/flow/for-each.ts'
 import { startStoreServer, type StoreServerName } from '../../stores/server.ts'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { eventually } from '../../support/wait.ts'
 import { BrokerProcess } from '../support/durability.ts'
 
@@ -28,7 +27,7 @@ const PAUSE_MS = ['azurite', 'fake-gcs-server'].includes(store) ? 300 : 40
 const CONCURRENT_POLLS = 8
 
 const server = await startStoreServer(store as StoreServerName)
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-outage-'))
+const directory = newFolder('outage')
 const httpPort = await freePort()
 const broker = new BrokerProcess(join(directory, 'data'), await freePort(), [], {
   flags: [
@@ -40,9 +39,8 @@ const broker = new BrokerProcess(join(directory, 'data'), await freePort(), [], 
 })
 await broker.start()
 
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 const args = ['--store', server.url, '--brokers', `http://127.0.0.1:${String(httpPort)}`]
-const gateway = spawn(launcher, ['gateway', ...args, '--http', '127.0.0.1:0'], {
+const gateway = spawn(LAUNCHER, ['gateway', ...args, '--http', '127.0.0.1:0'], {
   stdio: ['ignore', 'pipe', 'inherit'],
   env: { ...process.env, ...server.environment },
 })
@@ -130,7 +128,7 @@ try {
   const headers = { 'content-type': 'application/x-ndjson' }
   await fetch(`${url}/topics/old/records`, { method: 'POST', headers, body: old })
   // Before the first kill, wait until the bucket has both topics and all of `old`.
-  const archive = spawn(launcher, ['gateway', '--store', server.url, '--http', '127.0.0.1:0'], {
+  const archive = spawn(LAUNCHER, ['gateway', '--store', server.url, '--http', '127.0.0.1:0'], {
     stdio: ['ignore', 'pipe', 'inherit'],
     env: { ...process.env, ...server.environment },
   })
@@ -183,6 +181,6 @@ try {
   gateway.kill()
   await broker.stop('SIGTERM')
   await server.stop()
-  rmSync(directory, { recursive: true, force: true })
+  removeFolder(directory)
 }
 process.exitCode = results.every(Boolean) ? 0 : 1

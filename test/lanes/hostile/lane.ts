@@ -1,10 +1,7 @@
 // Starts a broker and measures its memory and latency under several kinds of misbehaving clients.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { readFileSync } from 'node:fs'
 import { KiB, MiB } from '../../../src/base/units.ts'
 import {
   createTopicsRequest,
@@ -12,6 +9,8 @@ import {
 } from '../../../src/wire/messages/19-create-topics.ts'
 import { build } from '../../record/support.ts'
 import { fetchFrame, fetchOnce, HostileClient, produce } from '../../broker/hostile/client.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 
 const TOPIC = 'lane'
 const BATCH = build([{ timestampMs: 1, key: null, value: new Uint8Array(100 * KiB).fill(120) }])
@@ -22,8 +21,7 @@ const SLOW = 10_000
 const STUCK = 1000
 const OPEN_AT_ONCE = 500
 
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-hostile-'))
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
+const directory = newFolder('hostile')
 let failures = 0
 let passes = 0
 
@@ -37,7 +35,7 @@ function report(what: string, ok: boolean, numbers: string): void {
 async function start(): Promise<{ readonly child: ChildProcess; readonly port: number }> {
   const settings = ['max.connections=30000', 'connections.max.idle.ms=-1']
   const child = spawn(
-    launcher,
+    LAUNCHER,
     ['start', '--data-dir', directory, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0'].concat(
       settings.flatMap((setting) => ['--set', setting]),
     ),
@@ -181,7 +179,7 @@ try {
   child.kill('SIGTERM')
   const code = await ended
   report('the broker stops', code === 0, `exit code ${code}`)
-  rmSync(directory, { recursive: true, force: true })
+  removeFolder(directory)
 }
 normal.close()
 process.stdout.write(`${passes} passed, ${failures} failed, 0 skipped\n`)

@@ -3,13 +3,13 @@ import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { scratch } from '../../stores/child.ts'
 import { startVersityGw } from '../../stores/versitygw.ts'
+import { newFolder } from '../../support/folders.ts'
 import { untilNone } from '../../support/wait.ts'
 
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 const launcher = resolve('bin/stratalog')
-const directory = scratch('history')
+const directory = newFolder('store-history')
 const store = await startVersityGw()
 const env = {
   ...{ ...process.env, ...store.environment, HOME: directory },

@@ -2,13 +2,12 @@
 // with `fsync` or `write` durability must lose nothing. Losses with `memory` are only counted.
 // Prints one JSON line.
 //   node test/lanes/kill/kill.ts [--rounds N] [--seed S] [--check-every N]
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { BrokerProcess } from '../support/durability.ts'
 import { Workload } from '../support/workload.ts'
 
@@ -23,7 +22,7 @@ const rounds = Number(values.rounds)
 const checkEvery = Number(values['check-every'])
 const prng = new Prng(Number(values.seed))
 
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-kill-'))
+const directory = newFolder('kill')
 const broker = new BrokerProcess(join(directory, 'data'), await freePort())
 const workload = new Workload(broker.bootstrap, 'kill', {
   durable: ['fsync', 'write'],
@@ -51,7 +50,7 @@ try {
   console.error(broker.errors)
 } finally {
   await broker.stop('SIGKILL')
-  if (broken === 0) rmSync(directory, { recursive: true, force: true })
+  if (broken === 0) removeFolder(directory)
   else console.error(`The data is kept in ${directory}`)
 }
 console.info(

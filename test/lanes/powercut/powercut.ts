@@ -8,14 +8,11 @@ import {
   closeSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
-  rmSync,
   statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -23,6 +20,7 @@ import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { BrokerProcess } from '../support/durability.ts'
 import { Workload } from '../support/workload.ts'
 
@@ -41,7 +39,7 @@ const prng = new Prng(Number(values.seed))
 const fileSystem = values['file-system']
 
 const bootId = must(process.env['LANE_BOOT_ID'], 'run.sh names the file of the boot id')
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-powercut-'))
+const directory = newFolder('powercut')
 const image = join(directory, 'disk.img')
 const mountPoint = join(directory, 'mnt')
 const shutdown = fileURLToPath(new URL('shutdown.py', import.meta.url))
@@ -102,7 +100,7 @@ try {
 } finally {
   await broker.stop('SIGKILL')
   if (mounted) unmount()
-  if (broken === 0) rmSync(directory, { recursive: true, force: true })
+  if (broken === 0) removeFolder(directory)
   else console.error(`The disk image is kept in ${directory}`)
 }
 const counts = { rounds: done, seed: values.seed, broken, topics: workload.report }

@@ -2,8 +2,8 @@
 // the bytes of values over a fixed period that begins after the initial burst.
 import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import kafkajs from 'kafkajs'
+import { LAUNCHER } from '../../support/launcher.ts'
 
 const RATE = 500_000
 const WARM_UP_MS = 5000
@@ -11,7 +11,6 @@ const PERIOD_MS = 30_000
 const TOLERANCE = 0.1
 const VALUE = 'x'.repeat(5000)
 const RECORDS = 6000
-const LAUNCHER = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 
 const bootstrap = process.argv[2] ?? ''
 const input = `${VALUE}\n`.repeat(RECORDS)

@@ -3,14 +3,13 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { archiveTopic } from '../../edge/bucket/stage.ts'
 import { startFakeS3, type FakeS3 } from '../../fakes/s3-server.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { startRedis, type RedisServer } from './server.ts'
 
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 const keys = { accessKeyId: 'access-for-tests', secretAccessKey: 'secret-for-tests' }
 const secrets = {
   AWS_ACCESS_KEY_ID: keys.accessKeyId,
@@ -45,7 +44,7 @@ afterAll(async () => {
 
 async function start(runtime: string): Promise<Gateway> {
   const cache = `redis://127.0.0.1:${redis.port}/1`
-  const child = spawn(launcher, ['gateway', '--http', '127.0.0.1:0', '--store', store], {
+  const child = spawn(LAUNCHER, ['gateway', '--http', '127.0.0.1:0', '--store', store], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, ...secrets, STRATALOG_RUNTIME: runtime, STRATALOG_CACHE: cache },
   })

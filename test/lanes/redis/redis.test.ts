@@ -1,7 +1,6 @@
 // Tests shared blocks, shared quotas, TLS, passwords and memory exhaustion on a real Redis.
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
@@ -14,6 +13,7 @@ import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
 import { keptBlocksContract } from '../../contract/kept-blocks.ts'
 import { blockOf, same } from '../../contract/test-blocks.ts'
 import { freePort } from '../../interop/ports.ts'
+import { testFolder } from '../../support/scratch.ts'
 import { until } from '../../support/wait.ts'
 import { startRedis, type RedisServer } from './server.ts'
 
@@ -149,7 +149,7 @@ it('an unknown database is logged, and no other one is used', async () => {
 })
 
 it('rediss: and passwords work, and a wrong password or certificate fails', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-redis-'))
+  const folder = testFolder()
   const [key, cert] = [join(folder, 'key'), join(folder, 'cert')]
   const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=DNS:localhost']
   const made = ['-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', cert, '-days', '2']
@@ -182,6 +182,5 @@ it('rediss: and passwords work, and a wrong password or certificate fails', asyn
     expect(lines.join()).not.toContain('hunter')
   } finally {
     await secure.stop()
-    rmSync(folder, { recursive: true })
   }
 })

@@ -4,8 +4,7 @@
 //   node test/lanes/restore/interrupted.ts [--rounds N] [--seed S]
 import { deepStrictEqual, ok } from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs, promisify } from 'node:util'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
@@ -22,8 +21,10 @@ import { stateProblems } from '../../simulator/restore/drill.ts'
 import { create, drawLayout, type Layout } from '../../simulator/restore/layout.ts'
 import { Pipeline } from '../../simulator/restore/pipeline.ts'
 import { persist } from '../../simulator/restore/site.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { BrokerProcess } from '../support/durability.ts'
-import { LAUNCHER, Processes, SMALL_BROKER, httpAt } from './processes.ts'
+import { Processes, SMALL_BROKER, httpAt } from './processes.ts'
 
 const KEYS = { accessKeyId: 'access-for-tests', secretAccessKey: 'secret-for-tests' }
 const ENVIRONMENT = {
@@ -36,7 +37,7 @@ const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '2' }, seed: { type: 'string', default: '1' } },
 })
 const prng = new Prng(Number(values.seed))
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-interrupted-'))
+const directory = newFolder('interrupted')
 const drawn = drawLayout(prng, {
   recordBytes: [0, 2000],
   segmentBytes: [1 << 20],
@@ -155,7 +156,7 @@ try {
 } finally {
   if (site.errors.trim() !== '') console.info(site.errors)
   await site.close()
-  rmSync(directory, { recursive: true, force: true })
+  removeFolder(directory)
 }
 console.info(`${tally.passed} passed, ${tally.failed} failed, 0 skipped`)
 process.exit(tally.failed === 0 && tally.passed > 0 ? 0 : 1)

@@ -14,10 +14,9 @@ import { pick } from '../../simulator/plan.ts'
 import { Unavailable, persist } from '../../simulator/restore/site.ts'
 import type { Http, KafkaProducer, Restore, RestoreSite } from '../../simulator/restore/site.ts'
 import { freePort } from '../../interop/ports.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { BrokerProcess } from '../support/durability.ts'
 
-/** The path of the command. */
-export const LAUNCHER: string = join(import.meta.dirname, '../../../bin/stratalog')
 const TIMEOUT_MS = 15_000
 /** The settings with which a broker starts quickly. */
 export const SMALL_BROKER = {

@@ -1,13 +1,11 @@
 // Runs the restore drill of test/simulator/restore on real processes, with a new cluster and a new
 // directory store in each round. A seed fixes a round's settings, but not its timing.
 //   node test/lanes/restore/restore.ts [--rounds N] [--seed S]
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { Prng } from '../../../src/base/prng.ts'
 import { drill } from '../../simulator/restore/drill.ts'
 import { drawLayout, type Scale } from '../../simulator/restore/layout.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 import { Processes } from './processes.ts'
 
 const SCALE: Scale = {
@@ -27,7 +25,7 @@ const tally = { passed: 0, failed: 0 }
 for (let seed = firstSeed; seed < firstSeed + rounds; seed++) {
   const prng = new Prng(seed)
   const layout = drawLayout(prng, SCALE)
-  const directory = mkdtempSync(join(tmpdir(), 'stratalog-restore-'))
+  const directory = newFolder('restore')
   const site = new Processes(directory, prng, layout.brokerSettings)
   const name = `seed ${seed} on ${layout.brokers === 1 ? 'one broker' : 'three brokers'}`
   try {
@@ -39,7 +37,7 @@ for (let seed = firstSeed; seed < firstSeed + rounds; seed++) {
     tally.failed++
   } finally {
     await site.close()
-    rmSync(directory, { recursive: true, force: true })
+    removeFolder(directory)
   }
 }
 console.info(`${tally.passed} passed, ${tally.failed} failed, 0 skipped`)

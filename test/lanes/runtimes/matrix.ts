@@ -12,9 +12,9 @@ import { Producer, connect, type ConnectOptions } from '../../../src/client/clie
 import { trustingFetch } from '../../../src/platform/http/trusting-fetch.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
 import { startStoreServer } from '../../stores/server.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { until } from '../../support/wait.ts'
 
-const LAUNCHER = join(import.meta.dirname, '../../../bin/stratalog')
 const WAIT_MS = 60_000
 const PATIENCE = { limitMs: WAIT_MS, everyMs: 100 }
 const LOCAL = ['--http', '127.0.0.1:0']

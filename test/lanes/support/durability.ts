@@ -4,11 +4,9 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { must } from '../../../src/base/assert.ts'
-
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
+import { LAUNCHER } from '../../support/launcher.ts'
 
 /** Extra `start` flags and environment variables. */
 export interface BrokerLaunchOptions {
@@ -50,8 +48,8 @@ export class BrokerProcess {
   async start(): Promise<void> {
     const flags = ['--data-dir', this.#directory, '--kafka', this.bootstrap]
     const { flags: others = [], environment = {} } = this.#options
-    const command = [...this.#wrapper, launcher, 'start', ...flags, '--http', '127.0.0.1:0']
-    const child = spawn(command[0] ?? launcher, [...command.slice(1), ...others], {
+    const command = [...this.#wrapper, LAUNCHER, 'start', ...flags, '--http', '127.0.0.1:0']
+    const child = spawn(command[0] ?? LAUNCHER, [...command.slice(1), ...others], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, ...environment },
     })
@@ -102,7 +100,7 @@ export async function cli(
   args: readonly string[],
   take: (line: string) => void = () => undefined,
 ): Promise<void> {
-  const child = spawn(launcher, [...args, '--bootstrap', bootstrap], { stdio: 'pipe' })
+  const child = spawn(LAUNCHER, [...args, '--bootstrap', bootstrap], { stdio: 'pipe' })
   let errors = ''
   child.stderr.on('data', (data: Buffer) => (errors += data.toString()))
   const closed = once(child, 'close')

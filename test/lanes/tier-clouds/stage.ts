@@ -3,15 +3,13 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { startStoreServer, type StoreServer, type StoreServerName } from '../../stores/server.ts'
 import { freePort } from '../../interop/ports.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { type Patience, until } from '../../support/wait.ts'
 import { BrokerProcess } from '../support/durability.ts'
-
-const launcher = fileURLToPath(new URL('../../../bin/stratalog', import.meta.url))
 
 /** Broker settings with short maintenance intervals. */
 const SETTINGS: Readonly<Record<string, number>> = {
@@ -52,7 +50,7 @@ export async function run(
   environment: Environment = {},
   input = '',
 ): Promise<CommandResult> {
-  const child = spawn(launcher, args, { env: { ...process.env, ...environment }, stdio: 'pipe' })
+  const child = spawn(LAUNCHER, args, { env: { ...process.env, ...environment }, stdio: 'pipe' })
   let out = ''
   let errors = ''
   child.stdout.on('data', (data: Buffer) => (out += data.toString()))
@@ -84,7 +82,7 @@ export class Stage {
   private constructor(name: StoreServerName, server: StoreServer) {
     this.name = name
     this.server = server
-    this.directory = fs.mkdtempSync(join(tmpdir(), 'stratalog-clouds-'))
+    this.directory = newFolder('clouds')
   }
 
   /** Starts the store server. The stage closes itself on SIGTERM and SIGINT. */
@@ -140,7 +138,7 @@ export class Stage {
   async close(): Promise<void> {
     await this.clear()
     await this.server.stop()
-    fs.rmSync(this.directory, { recursive: true, force: true })
+    removeFolder(this.directory)
   }
 
   /** Runs a scenario, prints its result and returns whether it passed. */

@@ -1,15 +1,14 @@
 // The two phases of run.sh. Arguments: `before` or `after`, the Kafka address, the URL, the store.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
+import { LAUNCHER } from '../../support/launcher.ts'
 
 const [phase, kafka = '', url = '', store = ''] = process.argv.slice(2)
-const BIN = join(import.meta.dirname, '../../../bin/stratalog')
 
 const cli = async (...words: string[]): Promise<string> =>
-  (await promisify(execFile)(BIN, [...words, '--bootstrap', kafka])).stdout
+  (await promisify(execFile)(LAUNCHER, [...words, '--bootstrap', kafka])).stdout
 
 async function call(method: string, path: string, json?: object): Promise<{ id: number }> {
   const headers = { 'content-type': 'application/json' }

@@ -15,7 +15,7 @@ import { createTopic, fetch, produce } from '../../broker/requests.ts'
 import { runCli } from '../../cli/harness.ts'
 import { GOLDEN, Golden } from '../../golden/release/golden.ts'
 import { offsetsOf, topicStates } from '../../golden/release/state.ts'
-import { QuietTelemetry } from '../store-harness.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { diskEncryption } from './support.ts'
 
 const crypto = createCrypto()
@@ -86,7 +86,7 @@ test('A master key hides old and new records and names, and dump reads them with
 test.each(GOLDEN)('A %s directory of the released version is encrypted whole', async (name) => {
   const golden = new Golden(name)
   onTestFinished(() => golden.close())
-  const options = { diskEncryption: diskEncryption(new Prng(1), new QuietTelemetry()) }
+  const options = { diskEncryption: diskEncryption(new Prng(1), new SimTelemetry()) }
   const client = await golden.open(options)
   expect(await topicStates(client)).toEqual(golden.state.topics)
   expect(await offsetsOf(client, 'billing')).toEqual(golden.state.groups['billing'])
@@ -100,7 +100,7 @@ test('A restore with a master key writes no plaintext', async () => {
   const golden = new Golden('stopped')
   onTestFinished(() => golden.close())
   const root = path.join(golden.root, 'restored')
-  const telemetry = new QuietTelemetry()
+  const telemetry = new SimTelemetry()
   const options = {
     disk: await openDisk(root),
     diskEncryption: diskEncryption(new Prng(1), telemetry),

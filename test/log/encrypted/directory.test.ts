@@ -6,7 +6,8 @@ import { replaceFile } from '../../../src/flow/whole-file.ts'
 import { layoutOf } from '../../../src/log/encrypted/encrypted-disk.ts'
 import { hasKeyHeader } from '../../../src/log/encrypted/file-keys.ts'
 import type { SimDisk } from '../../sim/disk.ts'
-import { Harness, QuietTelemetry, TINY } from '../store-harness.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { Harness, TINY } from '../store-harness.ts'
 import { diskEncryption } from './support.ts'
 
 const prng = new Prng(1)
@@ -20,7 +21,7 @@ function open(
   isEnabled = true,
 ): Promise<DataDirectory> {
   const encryption = masters
-    ? { ...diskEncryption(prng, new QuietTelemetry(), masters), isEnabled }
+    ? { ...diskEncryption(prng, new SimTelemetry(), masters), isEnabled }
     : undefined
   return DataDirectory.open(disk, {
     nodeId: 1,

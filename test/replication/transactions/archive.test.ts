@@ -2,16 +2,14 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { offset } from '../../../src/base/units.ts'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
 import { entryKey } from '../../../src/tier/manifest/entry.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { ManifestRecovery } from '../../../src/tier/repair/recover.ts'
 import { LostRecords } from '../../../src/tier/repair/skip.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import { TOOLS } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { scenario, type ScenarioOptions } from '../scenario.ts'
 import { elect, logOf, restart } from '../segment-damage.ts'
 import { Model, SETTINGS, TIERED } from './model.ts'
@@ -98,15 +96,7 @@ test(
     await cluster.sleep(3000)
     for (const machine of cluster.machines) machine.wipe()
     const machine = cluster.addMachine()
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-      disk: machine.disk,
-      clock: cluster.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: cluster.bucket.connect(),
-    }
-    await restoreCluster(ports, new Settings(new Map(Object.entries(machine.settings))), () => 0)
+    await restoreTo(cluster, machine)
     await machine.start()
     model.written.length = 15
     for (const record of model.written) if (record.producerId >= 0) record.outcome = 'aborted'

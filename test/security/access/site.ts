@@ -2,7 +2,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { request } from 'node:https'
-import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { expect, vi } from 'vitest'
 import type { ClientSecurity } from '../../../src/manage/client/dialer.ts'
@@ -20,6 +19,7 @@ import {
   statusOf,
 } from '../../edge/secured/stage.ts'
 import type { Credentials, Door } from '../../edge/secured/stage.ts'
+import { LAUNCHER } from '../../support/launcher.ts'
 import { CLAIMS, NOW, signer } from '../sasl/issuer.ts'
 
 /** One credential, in the forms that it has. */
@@ -36,7 +36,6 @@ export const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEAR
 export const BROKERS = [0, 1, 2]
 /** The start of a file for `apply`. */
 export const HEAD = 'apiVersion: stratalog.io/v1\nkind:'
-const PROGRAM = join(import.meta.dirname, '../../../bin/stratalog')
 const FILE_ISSUER = 'https://file.test'
 const issuer = signer('one')
 
@@ -100,7 +99,7 @@ export class Site {
     const line =
       `gateway --http ${this.gateway} --brokers ${brokers} --auth auth.yaml ` +
       '--user gateway --password-file gateway --tls-ca secure/ca.crt'
-    const child = spawn(PROGRAM, line.split(' '), { cwd: this.stage.folder, stdio: 'ignore' })
+    const child = spawn(LAUNCHER, line.split(' '), { cwd: this.stage.folder, stdio: 'ignore' })
     const exited = once(child, 'exit')
     this.#servers.unshift({ close: () => (child.kill('SIGKILL'), exited) })
     await vi.waitFor(() => statusOf(this.door('gateway')({}, 'GET /readyz')), 60_000)

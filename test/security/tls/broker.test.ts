@@ -1,12 +1,12 @@
 // Tests two brokers with mutual TLS on every listener, through KafkaJS.
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import net from 'node:net'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
 import { Client } from '../../broker/harness.ts'
 import { limit } from '../../broker/resources/support.ts'
+import { freePort } from '../../interop/ports.ts'
 import { Folder, HOST, authority, issue } from './support.ts'
 
 const ca = await issue('ca', null)
@@ -96,10 +96,7 @@ test('a certificate gives the principal, and records pass through TLS intact', a
 })
 
 test('the quota of an address closes a connection before the handshake', async () => {
-  const probe = net.createServer().listen(0, HOST)
-  await once(probe, 'listening')
-  const { port } = probe.address() as net.AddressInfo
-  await once(probe.close(), 'close')
+  const port = await freePort()
   const broker = await startBroker({
     memory: true,
     settings: {

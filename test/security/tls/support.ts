@@ -1,8 +1,7 @@
 // Issues test certificates into a temporary folder, and talks to TLS listeners on loopback.
 import { X509Certificate, createPrivateKey } from 'node:crypto'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import type { Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { BasicConstraints, Certificate, Extension, id_BasicConstraints } from 'pkijs'
 import type {
@@ -10,6 +9,7 @@ import type {
   KeyedCertificate,
 } from '../../../src/manage/secure/certificates.ts'
 import { issueCertificate } from '../../../src/manage/secure/certificates.ts'
+import { newFolder } from '../../support/folders.ts'
 
 export const HOST = '127.0.0.1'
 export const DAY_MS = 86_400_000
@@ -64,7 +64,7 @@ export async function authority(
 
 /** A temporary folder. */
 export class Folder {
-  readonly path: string = mkdtempSync(join(tmpdir(), 'stratalog-tls-'))
+  readonly path: string = newFolder('tls')
 
   /** Writes a file and returns its path. */
   write(name: string, content: string | Uint8Array): string {

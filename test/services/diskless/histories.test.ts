@@ -17,6 +17,7 @@ import { Api } from '../../broker/requests.ts'
 import type { Line } from '../../simulator/histories/line.ts'
 import { TOOLS } from '../../simulator/records.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
+import { wrapped } from '../../support/stores.ts'
 import { TIERED, coldCopy, withLine } from './lines.ts'
 import { PROMPT, packsOf, valuesOf } from './support.ts'
 
@@ -63,13 +64,8 @@ describe('A broker that starts from a backup', () => {
       await line.stop()
       for (const machine of copy.cluster.machines)
         machine.wrapStore = (store) => ({
-          traits: store.traits,
+          ...wrapped(store),
           get: (...call) => cluster.sleep(50).then(() => store.get(...call)),
-          put: (...call) => store.put(...call),
-          head: (...call) => store.head(...call),
-          list: (options) => store.list(options),
-          delete: (...call) => store.delete(...call),
-          close: () => store.close(),
         })
       const starting = copy.start([line])
       for (let i = 0; i < 200; i++) {

@@ -4,9 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import type { RestoreOptions } from '../../../src/services/restore/broker/plan.ts'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { hasLevel } from '../../../src/cluster/decide/features.ts'
-import { Settings } from '../../../src/config/settings.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import * as header from '../../../src/record/header.ts'
 import { copyTails } from '../../../src/services/diskless/core/copy-tails.ts'
@@ -17,10 +15,9 @@ import { PLAINTEXT, scanKeyUsage } from '../../../src/tier/encryption/key-usage.
 import { ORDER_PREFIX, PACKS_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { World } from '../transactions/producer.ts'
-import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { configure, packsOf, restart, sequenced, valuesOf, withSite } from './support.ts'
 import type { Site, SiteOptions } from './support.ts'
@@ -62,21 +59,8 @@ interface Restoring extends RestoreOptions {
 async function attempt({ cluster }: Site, options: Restoring) {
   const { bucket = cluster.bucket, wrap = (store) => store } = options
   const machine = cluster.addMachine()
-  const ports = {
-    ...TOOLS,
-    crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-    store: wrap(bucket.connect()),
-    disk: machine.disk,
-    clock: cluster.clock,
-    telemetry: new SimTelemetry(() => undefined),
-  }
-  const warnings: string[] = []
-  const settings = new Settings(new Map(Object.entries(machine.settings)))
-  const restored = await restoreCluster(ports, settings, (text) => warnings.push(text), options)
-  return {
-    machine: Object.assign(machine, { bucket, wrapStore: wrap }),
-    result: { ...restored, warnings },
-  }
+  const result = await restoreTo(cluster, machine, wrap(bucket.connect()), options)
+  return { machine: Object.assign(machine, { bucket, wrapStore: wrap }), result }
 }
 
 /** Loses all disks, restores, and starts the result. A dry run must only predict it. */

@@ -7,6 +7,7 @@ import { succeeded, type SimClient, type TopicOptions } from '../../simulator/cl
 import { SimCluster, type SimClusterOptions } from '../../simulator/cluster.ts'
 import type { Machine } from '../../simulator/machine.ts'
 import { encodeBatch } from '../../simulator/records.ts'
+import { wrapped } from '../../support/stores.ts'
 
 /** The zone of a broker. */
 export const zoneOf = (id: number): string => `zone-${'abc'.charAt((id - 1) % 3)}`
@@ -66,11 +67,7 @@ const hasBatches = (key: string): boolean =>
   key.startsWith(PACKS_PREFIX) && !key.includes('-000000')
 
 const observed = (store: ObjectStore, broker: number, hooks: Hooks): ObjectStore => ({
-  traits: store.traits,
-  head: (...call) => store.head(...call),
-  list: (options) => store.list(options),
-  delete: (...call) => store.delete(...call),
-  close: () => store.close(),
+  ...wrapped(store),
   async put(key, ...rest) {
     if (hasBatches(key)) {
       hooks.puts.push(key)

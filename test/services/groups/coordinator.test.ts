@@ -278,7 +278,7 @@ describe('GroupCoordinator', () => {
     broker.log.failure = null
     await broker.clock.pass(100)
     expect(await commit(broker, commitRequest(2))).toBe(0)
-    expect(broker.telemetry.events).not.toContain('group.append-failed')
+    expect(broker.telemetry.eventNames).not.toContain('group.append-failed')
   })
 
   test('lead() keeps its groups in the next epoch and reloads after a skipped one', async () => {
@@ -320,7 +320,7 @@ describe('GroupCoordinator', () => {
     const index = broker.coordinator.runtime.partitionFor('g')
     broker.log.batches.set(index, [{ offset: 0, bytes: new Uint8Array(100) }])
     await broker.lead()
-    expect(broker.telemetry.events).toContain('group.load-failed')
+    expect(broker.telemetry.eventNames).toContain('group.load-failed')
     expect(await commit(broker, commitRequest(1))).toBe(E.COORDINATOR_NOT_AVAILABLE)
     broker.log.batches.clear()
     await broker.clock.pass(LIMITS.reloadDelayMs)
@@ -370,7 +370,7 @@ describe('GroupCoordinator', () => {
         { groupId: 'b', type: 'classic', protocolType: '', state: 'Empty' },
       ]),
     )
-    const states = broker.telemetry.gauges.get('stratalog_groups')?.() ?? []
+    const states = broker.telemetry.readGauge('stratalog_groups') ?? []
     expect(new Set(states as Iterable<unknown>)).toEqual(
       new Set([
         [{ state: 'Stable' }, 1],
@@ -689,7 +689,7 @@ describe('the log of a partition', () => {
       if (i % 20 === 0) await broker.clock.settle()
     }
     await broker.clock.settle()
-    expect(broker.telemetry.events).toContain('group.log.trimmed')
+    expect(broker.telemetry.eventNames).toContain('group.log.trimmed')
     expect(broker.log.records(0)).toBeLessThan(500)
     const again = await new Broker({ partitions: 1 }, { log: broker.log }).lead()
     expect(again.state()).toEqual(broker.state())
@@ -709,7 +709,7 @@ describe('the log of a partition', () => {
     broker.log.release()
     await broker.clock.settle()
     expect(deleted.result).toBe(0)
-    expect(broker.telemetry.events).toContain('group.log.trimmed')
+    expect(broker.telemetry.eventNames).toContain('group.log.trimmed')
     const again = await new Broker({ partitions: 1 }, { log: broker.log }).lead()
     expect(again.state()).toEqual([])
   })

@@ -8,7 +8,6 @@ import { groupValues } from '../../../src/config/resources/group-values.ts'
 import type { Marker, Producer } from '../../../src/coordinator/batches.ts'
 import type { CoordinatorLog } from '../../../src/coordinator/options.ts'
 import type { Cancel, Clock } from '../../../src/ports/clock.ts'
-import type { Counter, Labels, Telemetry } from '../../../src/ports/telemetry.ts'
 import { endTransactionMarker } from '../../../src/record/control.ts'
 import { recordCount } from '../../../src/record/header.ts'
 import { GroupCoordinator } from '../../../src/services/groups/core/coordinator.ts'
@@ -20,6 +19,7 @@ import type {
   ModernType,
 } from '../../../src/services/groups/core/modern/types.ts'
 import type { GroupLimits } from '../../../src/services/groups/core/options.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 
 export const LIMITS: GroupLimits = {
   membersMax: 2000,
@@ -197,34 +197,6 @@ export class MemoryLog implements CoordinatorLog {
   }
 }
 
-export class KeptTelemetry implements Telemetry {
-  readonly counters = new Map<string, Counter>()
-  readonly gauges = new Map<string, () => number | Iterable<readonly [Labels, number]>>()
-  readonly events: string[] = []
-
-  counter(name: string): Counter {
-    const counter = this.counters.get(name) ?? { value: 0 }
-    this.counters.set(name, counter)
-    return counter
-  }
-
-  histogram(): { observe(): void } {
-    return { observe: () => undefined }
-  }
-
-  gauge(
-    name: string,
-    _help: string,
-    read: () => number | Iterable<readonly [Labels, number]>,
-  ): void {
-    this.gauges.set(name, read)
-  }
-
-  log(_level: string, event: string): void {
-    this.events.push(event)
-  }
-}
-
 /** The topics, settings and code of modern groups. A test adds the types that it uses. */
 export class FakeModern implements ModernPorts {
   readonly types: Partial<Record<ModernType, GroupType>> = {}
@@ -267,7 +239,7 @@ export class FakeModern implements ModernPorts {
 export class Broker {
   readonly clock: ManualClock
   readonly log: MemoryLog
-  readonly telemetry = new KeptTelemetry()
+  readonly telemetry = new SimTelemetry()
   readonly coordinator: GroupCoordinator
   readonly partitions: number
   readonly deletedTopics = new Set<string>()

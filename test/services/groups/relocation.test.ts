@@ -129,7 +129,7 @@ describe('groups in the wrong partition', () => {
     const again = await lead(log)
     expect(served(again)).toEqual(expected)
     expect(log.history.length).toBe(records)
-    expect(again.telemetry.events).not.toContain('group.relocated')
+    expect(again.telemetry.eventNames).not.toContain('group.relocated')
   })
 
   test('survive a crash at any point of the move', async () => {
@@ -170,7 +170,7 @@ describe('groups in the wrong partition', () => {
     const broker = new Broker({ partitions: PARTITIONS, rewriteRecordsMin: 10 }, { log })
     broker.coordinator.runtime.lead(away('a'))
     await broker.clock.settle()
-    expect(broker.telemetry.events).toContain('group.misplaced')
+    expect(broker.telemetry.eventNames).toContain('group.misplaced')
     expect(broker.coordinator.list()).toEqual([])
     // The log is rewritten and its old records are trimmed.
     const [partition] = broker.coordinator.runtime.states()
@@ -178,7 +178,7 @@ describe('groups in the wrong partition', () => {
       partition?.write([offsetRecord('b', i)])
       await broker.clock.settle()
     }
-    expect(broker.telemetry.events).toContain('group.log.trimmed')
+    expect(broker.telemetry.eventNames).toContain('group.log.trimmed')
     broker.coordinator.runtime.lead(home('a'))
     await broker.clock.settle()
     expect(broker.coordinator.describe('a')).toMatchObject({ generation: 3, state: 'Stable' })

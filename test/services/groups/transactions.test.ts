@@ -268,7 +268,7 @@ describe('a rewrite', () => {
     expect(bed.log.records(0)).toBeGreaterThan(32)
     const successor = await bed.replayed()
     for (const one of [bed, successor]) await one.end(1, commit)
-    expect(bed.broker.telemetry.events).toContain('group.log.trimmed')
+    expect(bed.broker.telemetry.eventNames).toContain('group.log.trimmed')
     for (const one of [successor, await bed.replayed()]) {
       const found = [await one.fetch(), await one.fetch(true, 2)]
       expect(found).toEqual(commit ? [9, 9] : [5, -1])

@@ -1,6 +1,5 @@
 // A table in memory that takes one value at a time. DuckDB reads its files by their column ids.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, expect } from 'vitest'
@@ -18,15 +17,16 @@ import { compileCodecs } from '../../../src/services/schemas/core/codec/compile.
 import { prefixOf } from '../../../src/services/schemas/core/codec/framing.ts'
 import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { JOB_TOOLS } from '../../sim/iceberg-jobs.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-columns-'))
+const directory = newFolder('columns')
 const instance = await DuckDBInstance.create(':memory:', { autoinstall_known_extensions: 'false' })
 const duckdb = await instance.connect()
 let written = 0
 afterAll(() => {
   duckdb.closeSync()
   instance.closeSync()
-  rmSync(directory, { recursive: true })
+  removeFolder(directory)
 })
 
 /** The id of a schema (its place in the list, from 1), a value as JSON, and a message's index. */

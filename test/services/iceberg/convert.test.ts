@@ -1,6 +1,5 @@
 // Converts batches and rewrites files. DuckDB is the judge of what the Parquet files hold.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, expect, test } from 'vitest'
@@ -18,15 +17,15 @@ import {
 import { DAY_MS } from '../../../src/services/iceberg/core/rows/day-files.ts'
 import type { SchemaSource } from '../../../src/services/schemas/ports/schemas.ts'
 import { JOB_TOOLS } from '../../sim/iceberg-jobs.ts'
+import { suiteFolder } from '../../support/scratch.ts'
 import { avro, serializer } from './support.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'stratalog-iceberg-'))
+const directory = suiteFolder()
 const instance = await DuckDBInstance.create(':memory:', { autoinstall_known_extensions: 'false' })
 const duckdb = await instance.connect()
 afterAll(() => {
   duckdb.closeSync()
   instance.closeSync()
-  rmSync(directory, { recursive: true })
 })
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)

@@ -2,12 +2,10 @@
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { EAGER, Lake } from '../iceberg/lake.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { SMALL, produce, producerOf, transact } from './actions.ts'
@@ -164,15 +162,6 @@ test('A restore of mirrors, and a failover at the end of a chain, warn of torn t
       .soft((await end(north, 'failover')).cutover?.warnings.join())
       .toMatch(/mirror.*torn.*orders/)
     await west.machine(1).stop()
-    const { disk, settings } = west.addMachine()
-    const telemetry = new SimTelemetry(() => undefined)
-    const ports = { ...portsOf(west), disk, telemetry, store: west.bucket.connect() }
-    const warnings: string[] = []
-    await restoreCluster(
-      ports,
-      new Settings(new Map(Object.entries(settings))),
-      (text) => warnings.push(text),
-      {},
-    )
+    const { warnings } = await restoreTo(west, west.addMachine())
     expect(warnings.join('\n')).toMatch(/mirrors.*torn.*orders/)
   }))

@@ -4,16 +4,14 @@ import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../src/config/settings.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { asIn } from '../../../src/services/links/core/plan.ts'
 import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { COMPACTED, SMALL } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, committed, end, link } from './regions.ts'
@@ -345,17 +343,7 @@ test('A restore keeps the keys of a promoted topic', () =>
     const machine = west.machine(1)
     await machine.stop()
     machine.wipe()
-    const { disk, settings } = machine
-    const crypto = simCrypto(west.prng.fork(), TOOLS.crypto)
-    const telemetry = new SimTelemetry(() => undefined)
-    const store = west.bucket.connect()
-    const ports = { ...TOOLS, clock: west.clock, crypto, disk, telemetry, store }
-    await restoreCluster(
-      ports,
-      new Settings(new Map(Object.entries(settings))),
-      () => undefined,
-      {},
-    )
+    await restoreTo(west, machine)
     await machine.start()
     expect(await keyed(west, 'west')).toMatch(DUPLICATE)
   }))

@@ -4,19 +4,15 @@ import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { RestoreOptions } from '../../../src/services/restore/broker/plan.ts'
-import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import { Release, type Queue, type QueueRecord } from '../../../src/client/client.ts'
 import { CONSISTENCY_LEVEL, QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { isDeadJobsTopic } from '../../../src/cluster/topic-name.ts'
-import { Settings } from '../../../src/config/settings.ts'
 import { AcknowledgeType } from '../../../src/services/queues/core/delivery.ts'
 import { grant, secured } from '../../broker/authorization/secured.ts'
 import { Api, fetchBody, type TopicRef } from '../../broker/requests.ts'
 import { acl } from '../../security/acl/support.ts'
-import { simCrypto } from '../../sim/crypto.ts'
-import { SimTelemetry } from '../../sim/telemetry.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { TOOLS } from '../../simulator/records.ts'
+import { restoreTo } from '../../simulator/restored.ts'
 import { GROUP, ShareConsumer, configure, lettersIn, subscribe } from './consumer.ts'
 import { Yard } from './workers.ts'
 
@@ -303,16 +299,7 @@ async function restore(
 ): Promise<TopicRef> {
   cluster.machine(1).wipe()
   const machine = cluster.addMachine()
-  const ports = {
-    ...TOOLS,
-    crypto: simCrypto(cluster.prng.fork(), TOOLS.crypto),
-    disk: machine.disk,
-    clock: cluster.clock,
-    telemetry: new SimTelemetry(() => undefined),
-    store: cluster.bucket.connect(),
-  }
-  const values = new Settings(new Map(Object.entries(machine.settings)))
-  await restoreCluster(ports, values, (text) => warnings.push(text), options)
+  warnings.push(...(await restoreTo(cluster, machine, undefined, options)).warnings)
   await machine.start()
   const { id } = must(machine.broker.member.image().topicByName('jobs'), 'A topic')
   return { name: 'jobs', topicId: id }

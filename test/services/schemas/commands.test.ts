@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { runCli } from '../../cli/harness.ts'
-import { scratch } from '../../stores/child.ts'
+import { newFolder } from '../../support/folders.ts'
 
 let source: RunningBroker
 let target: RunningBroker
-const folder = scratch('schemas')
+const folder = newFolder('store-schemas')
 
 beforeAll(async () => {
   source = await startBroker({ memory: true })

@@ -1,7 +1,6 @@
 // Runs `txn` and the commands that read records against real brokers, with a KafkaJS producer. The
 // tests share one cluster, whose transactions have a single coordinator without a second replica.
-import { globSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { Kafka, logLevel, Partitioners, type Producer, type Transaction } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -9,12 +8,13 @@ import { must } from '../../../src/base/assert.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { runCli, type RunOptions } from '../../cli/harness.ts'
+import { suiteFolder } from '../../support/scratch.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const PATIENT = { timeout: 30_000, interval: 100 }
 const COMMITTED = 'consume orders --partition 0 --until-end --isolation committed'
 
-const root = mkdtempSync(join(tmpdir(), 'stratalog-txn-'))
+const root = suiteFolder()
 const brokers = new Map<number, RunningBroker>()
 const producers: Producer[] = []
 const addresses = (): string[] =>
@@ -77,7 +77,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await Promise.all(producers.map((producer) => producer.disconnect()))
   await Promise.all([...brokers.values()].map((broker) => broker.close()))
-  rmSync(root, { recursive: true })
 }, 60_000)
 
 test.each([

@@ -12,8 +12,9 @@ import {
   type ShardPorts,
 } from '../../../src/services/transactions/core/shard.ts'
 import type { Producer, Transaction } from '../../../src/services/transactions/core/state.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { TOOLS } from '../../simulator/records.ts'
-import { KeptTelemetry, ManualClock, MemoryLog } from '../groups/fakes.ts'
+import { ManualClock, MemoryLog } from '../groups/fakes.ts'
 
 const HOUR_MS = 3_600_000
 const topics = [{ topic: 't', partitions: [0] }]
@@ -34,7 +35,7 @@ async function start(limits: Partial<ShardLimits> = {}) {
   const expiry = { expirationMs: 2 * HOUR_MS, expirationCheckMs: HOUR_MS }
   const all = { epochMax: 32_766, bytesMax: 1 << 20, ...expiry, ...limits }
   const runtime = new CoordinatorRuntime(
-    { ...TOOLS, clock, log, telemetry: new KeptTelemetry() },
+    { ...TOOLS, clock, log, telemetry: new SimTelemetry() },
     COORDINATOR_LIMITS,
     { name: 'transaction', create: (writer) => new Shard(writer, ports, all) },
   )

@@ -6,9 +6,10 @@ import * as header from '../../../src/record/header.ts'
 import type { ArchiveIdentity } from '../../../src/tier/keys.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
+import { Violation } from '../../support/violation.ts'
 import type { SimCluster } from '../cluster.ts'
 import { TOOLS, decodeBatches, type FetchedRecord } from '../records.ts'
-import { Violation, type Partition, type Run } from '../run.ts'
+import { type Partition, type Run } from '../run.ts'
 
 /** The committed records of an archive, and the offset up to which the bucket decides them. */
 export async function readBucket(

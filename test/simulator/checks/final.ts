@@ -3,9 +3,10 @@
 // read.
 import { holdersOf } from '../../../src/cluster/image.ts'
 import { checkHistory, describeAnomaly } from '../../history/check.ts'
+import { Violation } from '../../support/violation.ts'
 import { checkCollection } from '../diskless/ending.ts'
 import type { FetchedRecord } from '../records.ts'
-import { Violation, expiredEnd, mayLose } from '../run.ts'
+import { expiredEnd, mayLose } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 import { setConfig } from '../workload/admin.ts'
 import { unpadded } from '../workload/consumer.ts'

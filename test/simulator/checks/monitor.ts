@@ -1,10 +1,10 @@
 // Checks the invariants that must hold at every moment. The monitor sees each log line and each
 // metadata image of every broker.
 import type { ClusterImage } from '../../../src/cluster/image.ts'
+import { Violation } from '../../support/violation.ts'
 import { formatLine } from '../cluster.ts'
 import type { Atlas } from '../faults/atlas.ts'
 import type { LogLine, Machine } from '../machine.ts'
-import { Violation } from '../run.ts'
 import type { Run } from '../run.ts'
 
 /** Text in a log line that reveals a bug, even if the broker has caught the exception. */

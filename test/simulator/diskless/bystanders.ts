@@ -4,10 +4,10 @@ import { must } from '../../../src/base/assert.ts'
 import { isBucketless } from '../../../src/cluster/decide/bucketless.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
 import { PROMPT, packsOf, withSite, zoneOf, type Site } from '../../services/diskless/support.ts'
+import { Violation } from '../../support/violation.ts'
 import { succeeded, type SimClient } from '../client.ts'
 import type { Machine } from '../machine.ts'
 import { pick, sample } from '../plan.ts'
-import { Violation } from '../run.ts'
 
 const ROUNDS = 3
 /** An upload, its wait for the interval, and a change of leader. */

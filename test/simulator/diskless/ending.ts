@@ -3,13 +3,14 @@
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api } from '../../broker/requests.ts'
 import { PROMPT } from '../../services/diskless/support.ts'
+import { Violation } from '../../support/violation.ts'
 import { readBucket } from '../checks/bucket.ts'
 import { withinBound } from '../checks/liveness.ts'
 import { succeeded } from '../client.ts'
 import { alter } from '../directed/support.ts'
 import { pick } from '../plan.ts'
 import type { FetchedRecord } from '../records.ts'
-import { Violation, type Partition, type Run } from '../run.ts'
+import { type Partition, type Run } from '../run.ts'
 import type { PackChecker } from './packs.ts'
 
 const ENDINGS = {

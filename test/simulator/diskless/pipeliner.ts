@@ -2,10 +2,11 @@
 // refresh its metadata between two of them, and so change brokers. No sequence number protects
 // their order, so it shows whether the brokers keep it.
 import { asError } from '../../../src/base/errors.ts'
+import { Violation } from '../../support/violation.ts'
 import { succeeded } from '../client.ts'
 import { pick } from '../plan.ts'
 import { encodeBatch } from '../records.ts'
-import { Violation, mayLose, type Partition, type Run } from '../run.ts'
+import { mayLose, type Partition, type Run } from '../run.ts'
 import { newRecord } from '../workload/producer.ts'
 import { Route, blindClient } from '../workload/route.ts'
 

@@ -22,6 +22,7 @@ import type { TopicRef } from '../../broker/requests.ts'
 import { peeking, rowsOfTable } from '../../services/iceberg/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
+import { wrapped } from '../../support/stores.ts'
 import { untilNone } from '../../support/wait.ts'
 import { isRetriable } from '../client.ts'
 import { alter } from '../directed/support.ts'
@@ -96,11 +97,7 @@ export class Services {
         if (machine.bucket === this.#bucket) this.#note(line, key, bytes)
       }
       machine.wrapStore = (store): ObjectStore => ({
-        traits: store.traits,
-        get: (...call) => store.get(...call),
-        head: (...call) => store.head(...call),
-        list: (options) => store.list(options),
-        close: () => store.close(),
+        ...wrapped(store),
         put(key, body, options) {
           note(key, body instanceof Uint8Array ? body : undefined)
           return store.put(key, body, options)

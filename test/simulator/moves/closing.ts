@@ -12,9 +12,9 @@ import { INTAKE_PREFIX } from '../../../src/tier/intake/intake-keys.ts'
 import { CLUSTER_KEY } from '../../../src/tier/keys.ts'
 import { withGet } from '../../../src/tier/store/with-get.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
+import { Violation } from '../../support/violation.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { encodeBatch } from '../records.ts'
-import { Violation } from '../run.ts'
 import type { MoveSite } from './site.ts'
 
 const KILLED = new Error('The command was killed')

@@ -10,6 +10,7 @@ import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import type { TopicRef } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { Violation } from '../../support/violation.ts'
 import { until } from '../../support/wait.ts'
 import { succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
@@ -17,7 +18,6 @@ import { alter } from '../directed/support.ts'
 import { leftoversIn } from '../diskless/packs.ts'
 import type { Machine } from '../machine.ts'
 import { TOOLS, encodeBatch } from '../records.ts'
-import { Violation } from '../run.ts'
 
 /** The settings of all brokers. */
 export const SETTINGS = {

@@ -1,8 +1,9 @@
 // The operator of a failover drill. It repeats an order until the cluster accepts it, and fails
 // the drill as soon as a status shows a stopped topic.
 import type { Cutover, LinkStatus } from '../../../src/services/links/ports/links.ts'
+import { Violation } from '../../support/violation.ts'
 import { readLogs, type Logs, type Stored } from '../restore/contents.ts'
-import { Unavailable, Violation, persist } from '../restore/site.ts'
+import { Unavailable, persist } from '../restore/site.ts'
 import type { Region } from './world.ts'
 
 /** The Kafka addresses of a cluster. */

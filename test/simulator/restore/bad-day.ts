@@ -23,11 +23,11 @@ import { simCrypto } from '../../sim/crypto.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
+import { Violation } from '../../support/violation.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
 import { TOOLS } from '../records.ts'
-import { Violation } from './site.ts'
 
 type Result = Restored & { readonly warnings: readonly string[] }
 

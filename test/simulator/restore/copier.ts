@@ -3,13 +3,14 @@
 // INV-102: the restored group has skipped no input, and an earlier time has exactly its records.
 import { Prng } from '../../../src/base/prng.ts'
 import { Api } from '../../broker/requests.ts'
+import { Violation } from '../../support/violation.ts'
 import { succeeded } from '../client.ts'
 import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { encodeBatch } from '../records.ts'
 import { earlyProblems } from './checks.ts'
 import { readLogs } from './contents.ts'
-import { Violation, call, persist, type RestoreSite } from './site.ts'
+import { call, persist, type RestoreSite } from './site.ts'
 
 /** The store's time of a moment is late by its rounding, the upload and a quiet interval. */
 const CLOCK_MARGIN_MS = 4500

@@ -1,18 +1,12 @@
 // A restore drill. A pipeline runs until all disks are lost at a random time, and the cluster is
 // restored from its bucket. The checks run on the restored state, and again once the pipeline has
 // worked off its input. Some drills restore an earlier time, or lose the restored cluster too.
+import { Violation } from '../../support/violation.ts'
 import * as checks from './checks.ts'
 import { readContents, readLogs, type Contents, type Logs } from './contents.ts'
 import { TIERED, create, type Layout } from './layout.ts'
 import { Pipeline } from './pipeline.ts'
-import {
-  Unavailable,
-  Violation,
-  persist,
-  type Restore,
-  type RestoreSite,
-  type Site,
-} from './site.ts'
+import { Unavailable, persist, type Restore, type RestoreSite, type Site } from './site.ts'
 
 /** What a drill has covered. */
 export interface Summary {

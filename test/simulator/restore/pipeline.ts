@@ -1,11 +1,12 @@
 // The clients of a restore drill. They keep nothing from one life of the cluster to the next,
 // like applications that were lost with it. Only the notes for the checks span all lives.
 import { asError } from '../../../src/base/errors.ts'
+import { Violation } from '../../support/violation.ts'
 import { pick, sample } from '../plan.ts'
 import { readPage, readPosition } from './contents.ts'
 import { PARTITIONS, STAGES, latestKeyOf } from './layout.ts'
 import type { Layout, Stage, Topic } from './layout.ts'
-import { Unavailable, Violation, call } from './site.ts'
+import { Unavailable, call } from './site.ts'
 import type { KafkaProducer, NewRecord, Site, Transaction } from './site.ts'
 
 /** A transaction that the cluster has acknowledged, and one of the records that it wrote. */

@@ -7,6 +7,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import type { SimClock } from '../../sim/clock.ts'
 import { simCrypto } from '../../sim/crypto.ts'
+import { Violation } from '../../support/violation.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
@@ -16,7 +17,7 @@ import { simulateCopier } from './copier.ts'
 import { drill, type Summary } from './drill.ts'
 import { startProducer } from './kafka.ts'
 import { drawLayout, withDiskless, type Scale } from './layout.ts'
-import { Violation, type Http, type KafkaProducer, type Restore, type RestoreSite } from './site.ts'
+import { type Http, type KafkaProducer, type Restore, type RestoreSite } from './site.ts'
 
 /** The sizes and times of a simulated drill. */
 export const SCALE: Scale = {

@@ -1,6 +1,7 @@
 // The place where a restore drill runs: a simulated cluster or real processes. The drill sees
 // only what a user sees, which is the HTTP API, Kafka's transactions and the restore's result.
 import type { Prng } from '../../../src/base/prng.ts'
+import { Violation } from '../../support/violation.ts'
 
 /** Makes one request. Status 0 stands for no response. */
 export type Http = (
@@ -63,9 +64,6 @@ export interface RestoreSite extends Site {
 
 /** A failure that an outage or a lost race explains. The request may have had its effect. */
 export class Unavailable extends Error {}
-
-/** A broken promise of the product. */
-export class Violation extends Error {}
 
 /** A broker with stale metadata may not know a topic or an offset yet. */
 const RETRIED_STATUSES = [0, 404, 409, 416, 429, 502, 503, 504]

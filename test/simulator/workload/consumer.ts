@@ -2,9 +2,10 @@
 // seeks back, and asks for the high watermark.
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { SeenRecord } from '../../history/history.ts'
+import { Violation } from '../../support/violation.ts'
 import { succeeded } from '../client.ts'
 import { pick } from '../plan.ts'
-import { Violation, expiredEnd } from '../run.ts'
+import { expiredEnd } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 import { Route } from './route.ts'
 

@@ -5,10 +5,11 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import type { SeenRecord } from '../../history/history.ts'
 import { simCrypto } from '../../sim/crypto.ts'
+import { Violation } from '../../support/violation.ts'
 import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
 import { TOOLS } from '../records.ts'
-import { type Run, Violation } from '../run.ts'
+import { type Run } from '../run.ts'
 
 const TIMEOUT_MS = 10_000
 /** A broker with stale metadata may not know the topic or the offset yet. */

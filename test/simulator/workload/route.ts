@@ -2,9 +2,9 @@
 // about faults. They cache the leader, ignore metadata with an older epoch, and refresh after an
 // error.
 import { OperatingError, asError } from '../../../src/base/errors.ts'
+import { Violation } from '../../support/violation.ts'
 import { SimClient, isRetriable } from '../client.ts'
 import { pick } from '../plan.ts'
-import { Violation } from '../run.ts'
 import type { Partition, Run } from '../run.ts'
 
 /** Returns a client that bootstraps from any broker, and may still use a replaced process. */

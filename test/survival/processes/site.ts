@@ -2,14 +2,14 @@
 // They have the ports that `secure init` derives from a broker's first.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
+import { newFolder } from '../../support/folders.ts'
 import { AUTH, GATEWAY_KEY, SETTINGS } from '../services/all.ts'
 import type { Access } from '../user.ts'
 
@@ -22,7 +22,7 @@ const OFFSETS = { kafka: 0, internal: 100, second: 200, http: 300 }
 
 /** The processes. Changed fields take effect at the next start. */
 export class ProcessSite {
-  readonly folder: string = mkdtempSync(join(tmpdir(), 'stratalog-survival-'))
+  readonly folder: string = newFolder('survival')
   launcher: string = STRATALOG
   settings: Record<string, string> = { ...SETTINGS, 'journal.file.bytes': '4194304' }
   /** The flags that give a broker its addresses and its security. */

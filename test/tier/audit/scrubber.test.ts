@@ -12,7 +12,7 @@ import {
 } from '../../../src/tier/audit/scrubber.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
-import { Instruments } from '../chaos/instruments.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { entryAt } from '../support.ts'
 
 const MiB = 1 << 20
@@ -64,7 +64,7 @@ class Archive implements ScrubbedArchive {
 
 class Rig {
   readonly scheduler = new Scheduler()
-  readonly telemetry = new Instruments()
+  readonly telemetry = new SimTelemetry()
   readonly scrubber: Scrubber
   readonly lines: string[] = []
   known = false
@@ -93,7 +93,7 @@ class Rig {
   }
 
   count(name: string): number {
-    return this.telemetry.count(`stratalog_tier_${name}`)
+    return this.telemetry.metric(`stratalog_tier_${name}`)
   }
 }
 

@@ -4,6 +4,7 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { RemovedTopics } from '../../../src/tier/bucket/removed-topics.ts'
 import { goneKey, topicPrefix } from '../../../src/tier/keys.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
+import { wrapped } from '../../support/stores.ts'
 
 const TOPIC = '0b9b4f5e-6f5c-4c5e-9d7a-2f4e1a6b8c0d'
 
@@ -18,18 +19,13 @@ it('RemovedTopics logs denied deletes once and resumes when they are allowed', a
   const removed = new RemovedTopics(
     {
       store: {
-        traits: store.traits,
-        put: (key, body, options) => store.put(key, body, options),
-        get: (key, options) => store.get(key, options),
-        head: (key, call) => store.head(key, call),
-        list: (options) => store.list(options),
+        ...wrapped(store),
         delete: async (keys, call) => {
           attempts++
           if (!allowed)
             throw new OperatingError('refused', `Cannot delete ${keys.join()}: grant it`)
           await store.delete(keys, call)
         },
-        close: () => store.close(),
       },
       clock: new SimClock(scheduler),
       telemetry: { log: (level, event) => void said.push(`${level} ${event}`) },

@@ -1,5 +1,4 @@
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
@@ -14,10 +13,11 @@ import { openDiskCache } from '../../../src/tier/cache/disk-cache.ts'
 import type { DiskCache, DiskCacheOptions } from '../../../src/tier/cache/disk-cache.ts'
 import { blockCacheContract } from '../../contract/block-cache.ts'
 import { blockOf, same } from '../../contract/test-blocks.ts'
-import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import type { SimDiskOptions } from '../../sim/disk.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { newFolder, removeFolder } from '../../support/folders.ts'
 
 const crypto = createCrypto()
 const failures: unknown[] = []
@@ -25,11 +25,11 @@ afterEach(() => expect(failures.splice(0)).toEqual([]))
 
 interface Opened {
   readonly cache: DiskCache
-  readonly telemetry: QuietTelemetry
+  readonly telemetry: SimTelemetry
 }
 
 const open = async (disk: Disk, change: Partial<DiskCacheOptions> = {}): Promise<Opened> => {
-  const telemetry = new QuietTelemetry()
+  const telemetry = new SimTelemetry()
   const cache = await openDiskCache({
     disk,
     directory: 'cache',
@@ -78,7 +78,7 @@ blockCacheContract('DiskBlocks on a disk in memory', async (bytesMax) => {
 })
 
 blockCacheContract('DiskBlocks on the disk of this machine', async (bytesMax) => {
-  const root = fs.mkdtempSync(join(tmpdir(), 'blocks-'))
+  const root = newFolder('blocks')
   const { cache } = await open(await openDisk(root), { bytesMax })
   return {
     cache,
@@ -87,7 +87,7 @@ blockCacheContract('DiskBlocks on the disk of this machine', async (bytesMax) =>
     close: async () => {
       await cache.close()
       expect(fs.statSync(join(root, 'cache/blocks')).size).toBeLessThanOrEqual(8 * MiB)
-      fs.rmSync(root, { recursive: true })
+      removeFolder(root)
     },
   }
 })

@@ -5,10 +5,10 @@ import { CacheMetrics } from '../../../src/tier/cache/cache-metrics.ts'
 import { MemoryCache } from '../../../src/tier/cache/memory-cache.ts'
 import { blockCacheContract } from '../../contract/block-cache.ts'
 import { blockOf } from '../../contract/test-blocks.ts'
-import { QuietTelemetry } from '../../log/store-harness.ts'
 import { parseMetrics } from '../../platform/exposition-parser.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 
-const make = (bytesMax: number, metrics = new CacheMetrics(new QuietTelemetry())): MemoryCache =>
+const make = (bytesMax: number, metrics = new CacheMetrics(new SimTelemetry())): MemoryCache =>
   new MemoryCache({ bytesMax, metrics, name: 'memory' })
 
 blockCacheContract('MemoryBlocks', async (bytesMax) => {

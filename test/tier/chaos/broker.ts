@@ -29,9 +29,9 @@ import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import type { SimObjectStore } from '../../sim/object-store.ts'
 import { crypto as real } from '../../log/batches.ts'
 import { RULES } from '../../record/support.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SpoiledMemory } from '../support.ts'
 import { Gate } from './gate.ts'
-import { Instruments } from './instruments.ts'
 import type { ChaosPartition, Leading, Led } from './types.ts'
 import type { World } from './world.ts'
 
@@ -57,7 +57,7 @@ export class ChaosBroker implements Leading {
   readonly clock: SimClock
   readonly gate: Gate
   readonly tier: Tier
-  readonly instruments = new Instruments()
+  readonly telemetry = new SimTelemetry()
   readonly led = new Map<ChaosPartition, Led>()
   readonly #connection: SimObjectStore
   readonly #supervisor: Supervisor
@@ -88,17 +88,17 @@ export class ChaosBroker implements Leading {
     const cache = shape.cached
       ? new MemoryCache({
           bytesMax: 64 * KIB,
-          metrics: new CacheMetrics(this.instruments),
+          metrics: new CacheMetrics(this.telemetry),
           name: 'memory',
         })
       : null
     this.tier = new Tier(
       {
-        stores: [{ name: 'main', store: this.gate }],
+        stores: [{ name: 'main', store: this.gate.store }],
         disk: this.#watched(),
         clock: this.clock,
         crypto: flaw.crypto?.(crypto) ?? crypto,
-        telemetry: this.instruments,
+        telemetry: this.telemetry,
         cache,
         readMemory: new SpoiledMemory(MIB),
         claim: async (store) => {
@@ -135,7 +135,7 @@ export class ChaosBroker implements Leading {
 
   /** Opens the logs, leads every partition and starts background work. */
   async open(clean: boolean): Promise<void> {
-    const { world, clock, instruments: telemetry } = this
+    const { world, clock, telemetry } = this
     const crypto = simCrypto(world.prng.fork(), real)
     this.#store = await LogStore.open(
       { disk: this.#watched(), clock, crypto, telemetry },

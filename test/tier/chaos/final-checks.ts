@@ -39,19 +39,22 @@ export async function runFinalChecks(world: World, broker: ChaosBroker, prng: Pr
   const rounds = 'stratalog_tier_scrub_rounds_total'
   // Orphan deletion needs two complete scans a grace period apart.
   for (let scans = 0; scans < 3; scans++) {
-    const before = broker.instruments.count(rounds)
+    const before = broker.telemetry.metric(rounds)
     await scheduler.advance(shape.graceMs)
     const lastMs = scheduler.nowMs + ARCHIVED_MS
-    while (broker.instruments.count(rounds) < before + 2 && scheduler.nowMs < lastMs) {
+    while (broker.telemetry.metric(rounds) < before + 2 && scheduler.nowMs < lastMs) {
       await scheduler.advance(STEP_MS)
     }
   }
   world.check()
   for (const one of led) await lookAt(world, broker, one, prng)
   // Read-ahead for abandoned readers must stay between zero and its limit.
-  const ahead = broker.instruments.read('stratalog_tier_read_ahead_bytes') ?? -1
-  if (ahead < 0 || ahead > shape.readBytesMax) {
-    world.violate('memory', `${ahead} bytes are held ahead, ${shape.readBytesMax} may be`)
+  const ahead = broker.telemetry.readGauge('stratalog_tier_read_ahead_bytes')
+  if (typeof ahead !== 'number' || ahead < 0 || ahead > shape.readBytesMax) {
+    world.violate(
+      'memory',
+      `${JSON.stringify(ahead)} bytes are held ahead, ${shape.readBytesMax} may be`,
+    )
   }
 }
 

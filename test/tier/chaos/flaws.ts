@@ -22,19 +22,15 @@ import { unpooledBlock } from '../../../src/tier/read/read-memory.ts'
 import { expiredTo } from '../../../src/tier/upload/expiry.ts'
 import { Uploader } from '../../../src/tier/upload/uploader.ts'
 import { crypto as real } from '../../log/batches.ts'
+import { wrapped } from '../../support/stores.ts'
 import type { Flaw } from './flaw.ts'
 
 type Put = (key: string, body: Uint8Array | ObjectSource, options: PutOptions) => Promise<PutResult>
 
 /** `store` with `put` replaced. */
 const withPut = (store: ObjectStore, put: Put): ObjectStore => ({
-  traits: store.traits,
+  ...wrapped(store),
   put: (key, body, options = {}) => put(key, body, options),
-  get: (key, options) => store.get(key, options),
-  head: (key, call) => store.head(key, call),
-  list: (options) => store.list(options),
-  delete: (keys, call) => store.delete(keys, call),
-  close: () => store.close(),
 })
 
 const isSegment = (key: string): boolean => key.endsWith('.seg')

@@ -1,30 +1,16 @@
 // A pausable connection from a simulated process to its bucket. While paused, it holds back
 // requests and responses. Requests already sent still take effect.
-import type {
-  GetOptions,
-  ListOptions,
-  ObjectBytes,
-  ObjectInfo,
-  ObjectPage,
-  ObjectSource,
-  ObjectStore,
-  PutOptions,
-  PutResult,
-  StoreCall,
-  StoreTraits,
-} from '../../../src/ports/object-store.ts'
+import type { ObjectStore } from '../../../src/ports/object-store.ts'
+import { wrapped } from '../../support/stores.ts'
 
-/** A store that can be paused. */
-export class Gate implements ObjectStore {
-  readonly #store: ObjectStore
+/** The gate in front of a store. */
+export class Gate {
+  /** The store behind the gate. */
+  readonly store: ObjectStore
   #waiting: (() => void)[] | null = null
 
   constructor(store: ObjectStore) {
-    this.#store = store
-  }
-
-  get traits(): StoreTraits {
-    return this.#store.traits
+    this.store = wrapped(store, (send) => this.#pass(send))
   }
 
   /** Blocks all traffic until `open`. */
@@ -37,30 +23,6 @@ export class Gate implements ObjectStore {
     const waiting = this.#waiting ?? []
     this.#waiting = null
     for (const go of waiting) go()
-  }
-
-  put(key: string, body: Uint8Array | ObjectSource, options: PutOptions = {}): Promise<PutResult> {
-    return this.#pass(() => this.#store.put(key, body, options))
-  }
-
-  get(key: string, options: GetOptions = {}): Promise<ObjectBytes | null> {
-    return this.#pass(() => this.#store.get(key, options))
-  }
-
-  head(key: string, call: StoreCall = {}): Promise<ObjectInfo | null> {
-    return this.#pass(() => this.#store.head(key, call))
-  }
-
-  list(options: ListOptions): Promise<ObjectPage> {
-    return this.#pass(() => this.#store.list(options))
-  }
-
-  delete(keys: readonly string[], call: StoreCall = {}): Promise<void> {
-    return this.#pass(() => this.#store.delete(keys, call))
-  }
-
-  close(): Promise<void> {
-    return this.#store.close()
   }
 
   async #pass<T>(send: () => Promise<T>): Promise<T> {

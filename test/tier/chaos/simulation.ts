@@ -13,6 +13,7 @@ import { SimDisk } from '../../sim/disk.ts'
 import { crypto as real } from '../../log/batches.ts'
 import { tools } from '../../record/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
+import { Violation } from '../../support/violation.ts'
 import { ChaosBroker } from './broker.ts'
 import { consume, lookUp, produce } from './clients.ts'
 import { NONE, type Flaw } from './flaw.ts'
@@ -20,7 +21,7 @@ import { giveHistory } from './history.ts'
 import { runFinalChecks } from './final-checks.ts'
 import type { ChaosPartition, Led } from './types.ts'
 import type { ChaosCounts } from './counts.ts'
-import { Violation, World } from './world.ts'
+import { World } from './world.ts'
 
 /** Time limit in virtual ms, far above the deadline of any call. */
 const OPEN_MS = 60_000

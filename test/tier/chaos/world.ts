@@ -10,6 +10,7 @@ import { build } from '../../record/support.ts'
 import type { BucketChange } from '../../sim/bucket.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { Violation } from '../../support/violation.ts'
 import type { ChaosCounts } from './counts.ts'
 import type { Flaw } from './flaw.ts'
 import type { ChaosPartition, Leading, Led } from './types.ts'
@@ -21,11 +22,6 @@ import { ArchiveWatch } from './watch.ts'
 function batchOf({ base, end, epoch }: SegmentEntry): KnownBatch {
   const options = { baseOffset: base, leaderEpoch: epoch, lastOffsetDelta: end - base - 1 }
   return { base, end, bytes: build([], options), times: [] }
-}
-
-/** An invariant violation. */
-export class Violation extends Error {
-  override name = 'Violation'
 }
 
 const TOPICS = ['0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60', 'a17c2d3e-4f50-4617-8293-a4b5c6d7e8f9']

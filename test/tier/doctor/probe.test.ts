@@ -1,7 +1,4 @@
 // Tests that the bucket checks pass healthy stores and detect injected faults.
-import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { openLocalStore } from '../../../adapters/object-store/local.ts'
 import { openMemoryStore } from '../../../adapters/object-store/memory.ts'
@@ -11,6 +8,8 @@ import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import type { Finding } from '../../../src/tier/doctor/finding.ts'
 import { probe } from '../../../src/tier/doctor/probe.ts'
+import { testFolder } from '../../support/scratch.ts'
+import { wrapped } from '../../support/stores.ts'
 
 const HOUR_MS = 3_600_000
 const crypto = createCrypto()
@@ -37,15 +36,7 @@ const found = async (store: ObjectStore): Promise<Readonly<Record<string, string
 /** Creates a store with some methods replaced by faulty ones. */
 const faultyStore = (overrides: (store: ObjectStore) => Partial<ObjectStore>): ObjectStore => {
   const store = openMemoryStore()
-  const bound: ObjectStore = {
-    traits: store.traits,
-    put: (key, body, options) => store.put(key, body, options),
-    get: (key, options) => store.get(key, options),
-    head: (key, call) => store.head(key, call),
-    list: (options) => store.list(options),
-    delete: (keys, call) => store.delete(keys, call),
-    close: () => store.close(),
-  }
+  const bound = wrapped(store)
   return { ...bound, ...overrides(bound) }
 }
 
@@ -62,12 +53,11 @@ describe('probe()', () => {
   })
 
   it('finds nothing wrong with a directory, and leaves nothing', async () => {
-    const directory = fs.mkdtempSync(join(tmpdir(), 'doctor-'))
+    const directory = testFolder()
     const store = await openLocalStore(directory)
     expect(await found(store)).toEqual({})
     expect((await store.list({ prefix: '', limit: 10 })).objects).toEqual([])
     await store.close()
-    fs.rmSync(directory, { recursive: true })
   })
 
   it('stops if the bucket is inaccessible', async () => {

@@ -2,7 +2,6 @@
 // retires a key, beside that broker and its gateways. The tests build on each other.
 import { createDecipheriv } from 'node:crypto'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
@@ -22,13 +21,14 @@ import { withGet } from '../../../src/tier/store/with-get.ts'
 import { runCli } from '../../cli/harness.ts'
 import { WORKER, openMiniflare } from '../../edge/worker.ts'
 import { startFakeS3Server } from '../../stores/fake-s3.ts'
+import { suiteFolder } from '../../support/scratch.ts'
 import { keyringOf } from './keys.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const TOPIC = '/v1/topics/planted'
 const WAIT = { timeout: 30_000, interval: 200 }
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-apply-'))
+const folder = suiteFolder()
 const keyFile = join(folder, 'master.keys')
 const s3 = await startFakeS3Server()
 const { environment } = s3
@@ -120,7 +120,6 @@ afterAll(async () => {
   vi.unstubAllEnvs()
   await raw.close()
   await s3.stop()
-  fs.rmSync(folder, { recursive: true })
 })
 
 test('The command refuses a bucket whose brokers could not read its result', async () => {

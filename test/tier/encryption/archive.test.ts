@@ -2,7 +2,6 @@
 // that bucket, with and without the key.
 import { createDecipheriv, hash } from 'node:crypto'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { openObjectStore } from '../../../adapters/object-store/open.ts'
@@ -19,13 +18,14 @@ import { bundle } from '../../../infra/release/bundle.ts'
 import { WORKER, openMiniflare } from '../../edge/worker.ts'
 import { startFakeKms } from '../../fakes/kms-server.ts'
 import { startFakeS3Server } from '../../stores/fake-s3.ts'
+import { suiteFolder } from '../../support/scratch.ts'
 import { keyringOf } from './keys.ts'
 
 const RECORDS = 20
 const TOPIC = '/v1/topics/planted'
 const NEEDS_KEY = /it needs master key \w{16}, which this process does not have/
 const WAIT = { timeout: 30_000, interval: 200 }
-const folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-encrypted-'))
+const folder = suiteFolder()
 const keyFile = join(folder, 'master.keys')
 const kms = await startFakeKms()
 const s3 = await startFakeS3Server()
@@ -129,7 +129,6 @@ afterAll(async () => {
   vi.unstubAllEnvs()
   kms.stop()
   await s3.stop()
-  fs.rmSync(folder, { recursive: true })
 })
 
 test('A gateway reads and exports with the key, and explains a missing or wrong one', async () => {

@@ -14,6 +14,7 @@ import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { intakeKey } from '../../../src/tier/intake/intake-keys.ts'
 import { encodeIntake, type IntakeBatch } from '../../../src/tier/intake/intake-object.ts'
 import { crypto, makeBatch } from '../../log/batches.ts'
+import { wrapped } from '../../support/stores.ts'
 import { ORDERS } from '../support.ts'
 
 const { topicId } = ORDERS
@@ -104,15 +105,7 @@ function dying(store: ObjectStore, at: number, isAfter: boolean): ObjectStore {
     if (isLast) throw new OperatingError('closed', 'The process has died')
     return result
   }
-  return {
-    traits: store.traits,
-    close: () => store.close(),
-    put: (key, body, options) => once(() => store.put(key, body, options)),
-    get: (key, options) => once(() => store.get(key, options)),
-    head: (key, call) => once(() => store.head(key, call)),
-    list: (options) => once(() => store.list(options)),
-    delete: (keys, call) => once(() => store.delete(keys, call)),
-  }
+  return wrapped(store, once)
 }
 
 describe('Drain', () => {

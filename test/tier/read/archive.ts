@@ -22,9 +22,10 @@ import { StoreMetrics } from '../../../src/tier/store/store-metrics.ts'
 import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
 import { SegmentObject } from '../../../src/tier/upload/segment-object.ts'
 import { crypto, joined, MemoryFile } from '../../log/batches.ts'
-import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { wrapped } from '../../support/stores.ts'
 import { ORDERS, SpoiledMemory, seeded } from '../support.ts'
 import { sealedFile, type BatchPlan, type SegmentFile } from '../upload/segments.ts'
 
@@ -86,17 +87,12 @@ export class ArchiveBed {
     this.#shape = shape
     this.meter = metered(this.bucket.connect(), {
       clock: new SimClock(this.scheduler),
-      metrics: new StoreMetrics(new QuietTelemetry()),
+      metrics: new StoreMetrics(new SimTelemetry()),
       name: 'one',
       scopesMax: 1,
     })
     this.store = {
-      traits: this.meter.traits,
-      put: (...args) => this.meter.put(...args),
-      head: (...args) => this.meter.head(...args),
-      list: (...args) => this.meter.list(...args),
-      delete: (...args) => this.meter.delete(...args),
-      close: () => this.meter.close(),
+      ...wrapped(this.meter),
       get: (key: string, options: GetOptions = {}) => {
         const { range } = options
         if (range !== undefined) this.asked.push({ key, ...range })

@@ -7,9 +7,10 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { retrying } from '../../../src/tier/store/retrying.ts'
 import type { RetryingOptions, RetryingStore } from '../../../src/tier/store/retrying.ts'
-import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
+import { wrapped } from '../../support/stores.ts'
 
 /** An injected bug that the simulation must detect. */
 export type Flaw = 'none' | 'believes its repeat' | 'never gives up' | 'does not read again'
@@ -132,18 +133,10 @@ class Client {
       ...endless,
       clock: new SimClock(scheduler),
       random: () => prng.float(),
-      telemetry: new QuietTelemetry(),
+      telemetry: new SimTelemetry(),
       name: 'sim',
     }
-    const counted: ObjectStore = {
-      traits: below.traits,
-      put: (...args) => this.#count(() => below.put(...args)),
-      get: (...args) => this.#count(() => below.get(...args)),
-      head: (...args) => this.#count(() => below.head(...args)),
-      list: (...args) => this.#count(() => below.list(...args)),
-      delete: (...args) => this.#count(() => below.delete(...args)),
-      close: () => below.close(),
-    }
+    const counted: ObjectStore = wrapped(below, (send) => this.#count(send))
     this.store = retrying(counted, options)
   }
 

@@ -7,9 +7,9 @@ import { SharedSource } from '../../../src/tier/store/attempt.ts'
 import { retrying } from '../../../src/tier/store/retrying.ts'
 import type { RetryingOptions, RetryingStore } from '../../../src/tier/store/retrying.ts'
 import { kindOf } from '../../contract/disk.ts'
-import { QuietTelemetry } from '../../log/store-harness.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { SimTelemetry } from '../../sim/telemetry.ts'
 import { LIMITS, simulate } from './retry-simulation.ts'
 import type { Flaw } from './retry-simulation.ts'
 
@@ -30,7 +30,7 @@ const make = (change: Partial<RetryingOptions> = {}, below?: ObjectStore): Rig =
     hedge: null,
     clock: new SimClock(scheduler),
     random: () => prng.float(),
-    telemetry: new QuietTelemetry(),
+    telemetry: new SimTelemetry(),
     name: 'sim',
     ...change,
   })

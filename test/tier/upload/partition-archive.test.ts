@@ -14,6 +14,7 @@ import { PartitionArchive } from '../../../src/tier/upload/partition-archive.ts'
 import { crypto, flipped } from '../../log/batches.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
+import { wrapped } from '../../support/stores.ts'
 import { bare, entryAt, ORDERS, seeded } from '../support.ts'
 
 const KEY = headKey(ORDERS)
@@ -119,12 +120,7 @@ describe('PartitionArchive', () => {
     const rig = new Rig()
     const inner = rig.bucket.connect()
     const repeating: ObjectStore = {
-      traits: inner.traits,
-      get: (...args) => inner.get(...args),
-      head: (...args) => inner.head(...args),
-      list: (...args) => inner.list(...args),
-      delete: (...args) => inner.delete(...args),
-      close: () => inner.close(),
+      ...wrapped(inner),
       put: async (...args) => {
         await inner.put(...args)
         return inner.put(...args)

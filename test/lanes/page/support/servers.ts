@@ -10,9 +10,9 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { startChild, type Child } from '../../../../src/cli/cores/child.ts'
 import { freeBasePort } from '../../../cli/security/ports.ts'
+import { LAUNCHER } from '../../../support/launcher.ts'
 import { newFolder, register } from './scratch.ts'
 
-const LAUNCHER = join(import.meta.dirname, '../../../../bin/stratalog')
 const HOST = '127.0.0.1'
 const QUICK_GROUPS = { 'group.initial.rebalance.delay.ms': '0' }
 

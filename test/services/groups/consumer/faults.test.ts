@@ -114,7 +114,7 @@ test('a pattern whose topics do not fit in a record is reported', async () => {
   const search = { groupId: 'g', group: world.group as ConsumerGroup, pattern: 'a.*' }
   new PatternSearches(world.coordinator).start({ ...search, mayDescribe: () => true })
   await world.clock.pass(1000)
-  expect(world.telemetry.events).toContain('group.pattern-too-large')
+  expect(world.telemetry.eventNames).toContain('group.pattern-too-large')
 })
 
 test('a conversion that cannot be stored leaves the classic group', async () => {

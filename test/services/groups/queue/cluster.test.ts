@@ -2,18 +2,14 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../../src/base/assert.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
-import { restoreCluster } from '../../../../src/services/restore/broker/restore.ts'
 import { QUEUE_STATE_TOPIC } from '../../../../src/cluster/topic-name.ts'
-import { Settings } from '../../../../src/config/settings.ts'
 import { COORDINATOR_LIMITS } from '../../../../src/coordinator/options.ts'
 import { coordinatorKey } from '../../../../src/services/queues/core/state/records.ts'
 import type { QueuePartitionKey } from '../../../../src/services/queues/ports/state.ts'
 import { Api, type TopicRef } from '../../../broker/requests.ts'
-import { simCrypto } from '../../../sim/crypto.ts'
-import { SimTelemetry } from '../../../sim/telemetry.ts'
 import { succeeded } from '../../../simulator/client.ts'
 import { SimCluster, type SimClusterOptions } from '../../../simulator/cluster.ts'
-import { TOOLS } from '../../../simulator/records.ts'
+import { restoreTo } from '../../../simulator/restored.ts'
 import { commitAt } from '../sim-groups.ts'
 import { alter, ask, beat, deleteGroup, describe, GROUP, offsets } from './support.ts'
 import { stateCount, stateOf, storeOf } from './support.ts'
@@ -355,17 +351,7 @@ test('after a restore, a group gets the archived records that were not done, and
 
     for (const machine of c.machines) machine.wipe()
     const machine = c.addMachine()
-    const ports = {
-      ...TOOLS,
-      crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-      disk: machine.disk,
-      clock: c.clock,
-      telemetry: new SimTelemetry(() => undefined),
-      store: c.bucket.connect(),
-    }
-    const warnings: string[] = []
-    const values = new Settings(new Map(Object.entries(machine.settings)))
-    const { emptyTopics } = await restoreCluster(ports, values, (text) => warnings.push(text))
+    const { emptyTopics, warnings } = await restoreTo(c, machine)
     expect(emptyTopics).toEqual(['jobs', 'later'])
     expect(warnings).toEqual([expect.stringContaining('share.auto.offset.reset')])
     await machine.start()

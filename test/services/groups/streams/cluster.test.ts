@@ -2,19 +2,15 @@
 // of Kafka's StreamsGroupHeartbeatRequestTest, with the same epochs.
 import { describe, expect, test } from 'vitest'
 import { ErrorCode as E } from '../../../../src/base/error-codes.ts'
-import { restoreCluster } from '../../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../../src/config/settings.ts'
 import { Operation, ResourceType } from '../../../../src/security/acl/acl.ts'
 import type { Heartbeat } from '../../../../src/services/groups/core/streams/request.ts'
 import { StatusCode } from '../../../../src/services/groups/core/streams/topology.ts'
 import { grant, secured } from '../../../broker/authorization/secured.ts'
 import { Api } from '../../../broker/requests.ts'
 import { acl } from '../../../security/acl/support.ts'
-import { simCrypto } from '../../../sim/crypto.ts'
-import { SimTelemetry } from '../../../sim/telemetry.ts'
 import { errorOf, RETRIABLE, succeeded, type SimClient } from '../../../simulator/client.ts'
 import { SimCluster } from '../../../simulator/cluster.ts'
-import { TOOLS } from '../../../simulator/records.ts'
+import { restoreTo } from '../../../simulator/restored.ts'
 import { Producer } from '../../transactions/producer.ts'
 import { commit, committed } from '../sim-groups.ts'
 import { Thread } from './thread.ts'
@@ -532,19 +528,7 @@ describe('A streams group', () => {
         await c.sleep(10_000)
         const machine = c.machine(1)
         machine.wipe()
-        const ports = {
-          ...TOOLS,
-          crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-          disk: machine.disk,
-          clock: c.clock,
-          telemetry: new SimTelemetry(() => undefined),
-          store: c.bucket.connect(),
-        }
-        await restoreCluster(
-          ports,
-          new Settings(new Map(Object.entries(machine.settings))),
-          () => undefined,
-        )
+        await restoreTo(c, machine)
         await machine.start()
         expect(await app.describe()).toMatchObject({
           groupState: 'Empty',

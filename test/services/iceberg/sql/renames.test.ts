@@ -1,9 +1,8 @@
 // A value stands under another name than its schema's only if the registry confirms the rename, and
 // a query reports every other case. These run against a real broker with a directory as bucket.
-import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -11,11 +10,12 @@ import { services as wired } from '../../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../../src/main.ts'
 import { runCli } from '../../../cli/harness.ts'
 import type { Http } from '../../../edge/cluster/stage.ts'
+import { suiteFolder } from '../../../support/scratch.ts'
 import { register, send } from '../../schemas/payloads/support.ts'
 
 const services = wired as Required<typeof wired>
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-renames-'))
+const folder = suiteFolder()
 const storeOf = (name: string): string => pathToFileURL(join(folder, name)).href
 const TABLE = ['--store', storeOf('bucket')]
 const ICEBERG = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
@@ -38,7 +38,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await broker.close()
-  rmSync(folder, { recursive: true })
 })
 
 /** `net<price` is an Avro field with an alias, and `net=1` a Protobuf field. */

@@ -1,6 +1,5 @@
 // A query changes no value, or says so. These run against a real broker with a directory as bucket.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
@@ -12,11 +11,12 @@ import { doubtsOf } from '../../../../src/services/iceberg/commands/sql/joined.t
 import { FIRST_COLUMNS } from '../../../../src/services/iceberg/core/format/columns.ts'
 import { runCli } from '../../../cli/harness.ts'
 import type { Http } from '../../../edge/cluster/stage.ts'
+import { suiteFolder } from '../../../support/scratch.ts'
 import { register, send } from '../../schemas/payloads/support.ts'
 
 const services = wired as Required<typeof wired>
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-values-'))
+const folder = suiteFolder()
 const store = pathToFileURL(join(folder, 'bucket')).href
 let broker: RunningBroker
 let topics = 0
@@ -81,7 +81,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await broker.close()
-  rmSync(folder, { recursive: true })
 })
 
 describe('JSON without a schema', () => {

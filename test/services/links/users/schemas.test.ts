@@ -1,12 +1,11 @@
 // Commands, routes and processors refuse the schema ids of another cluster, on real brokers.
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { services } from '../../../../src/cli/wiring.ts'
 import { processor } from '../../../../src/process/process.ts'
 import { runCli } from '../../../cli/harness.ts'
+import { testFolder } from '../../../support/scratch.ts'
 import { register, send } from '../../schemas/payloads/support.ts'
 import { PATIENT, site, type Site } from './sites.ts'
 
@@ -30,8 +29,7 @@ async function sell(at: Site, name: string, amount: number): Promise<void> {
 }
 
 test("No reader takes the source's ids for those of the target", async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'stratalog-bucket-'))
-  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const folder = testFolder()
   const store = pathToFileURL(join(folder, 'bucket')).href
   const [east, west] = [await site(), await site({ store })]
   await east.ok('topic create sales --partitions 1')

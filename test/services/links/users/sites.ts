@@ -1,12 +1,11 @@
 // Real brokers, each a cluster of its own, and command lines against them.
-import { mkdtempSync, openSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { openSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import { startChild } from '../../../../src/cli/cores/child.ts'
 import { startBroker, type RunningBroker } from '../../../../src/main.ts'
 import { runCli, type Outcome, type RunOptions } from '../../../cli/harness.ts'
 import type { Stage } from '../../../cli/security/stage.ts'
+import { newFolder, removeFolder } from '../../../support/folders.ts'
 
 /** The options of a wait for a link. */
 export const PATIENT = { timeout: 40_000, interval: 100 }
@@ -42,14 +41,14 @@ function terminalOf(address: string): Terminal {
 
 /** Starts a cluster for the current test. */
 export async function site(more: { readonly store?: string } = {}): Promise<Site> {
-  const dataDir = mkdtempSync(join(tmpdir(), 'stratalog-site-'))
+  const dataDir = newFolder('site')
   const settings = { 'journal.file.bytes': String(2 ** 22), 'disk.reserve.bytes': '0' }
   const start = (kafka = ANY_PORT, http = ANY_PORT): Promise<RunningBroker> =>
     startBroker({ dataDir, kafka, http, settings, logLevel: 'silent', ...more })
   let broker = await start()
   onTestFinished(async () => {
     await broker.close()
-    rmSync(dataDir, { recursive: true })
+    removeFolder(dataDir)
   })
   const address = `127.0.0.1:${broker.kafka.port}`
   return {

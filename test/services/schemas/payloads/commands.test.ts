@@ -1,7 +1,6 @@
 // `produce --schema`, `consume --decode`, `query` and Parquet exports, against a real broker with
 // its threads and a directory as its bucket. The last test stops the broker.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
@@ -10,13 +9,14 @@ import { startBroker, type RunningBroker } from '../../../../src/main.ts'
 import { readTable } from '../../../../src/services/iceberg/core/reader.ts'
 import { runCli } from '../../../cli/harness.ts'
 import type { Http } from '../../../edge/cluster/stage.ts'
+import { suiteFolder } from '../../../support/scratch.ts'
 import { VALIDATED, order, register, send } from './support.ts'
 
 const services = wired as Required<typeof wired>
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })
 const PATIENT = { timeout: 150_000, interval: 200 }
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
-const folder = mkdtempSync(join(tmpdir(), 'stratalog-payloads-'))
+const folder = suiteFolder()
 const store = pathToFileURL(join(folder, 'bucket')).href
 let broker: RunningBroker
 
@@ -61,7 +61,6 @@ beforeAll(async () => {
 })
 afterAll(async () => {
   await broker.close()
-  rmSync(folder, { recursive: true })
 })
 
 test('the command line encodes, the broker validates, and the command line decodes', async () => {

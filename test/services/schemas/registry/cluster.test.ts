@@ -3,12 +3,9 @@ import { expect, test } from 'vitest'
 import { must } from '../../../../src/base/assert.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../src/base/errors.ts'
-import { restoreCluster } from '../../../../src/services/restore/broker/restore.ts'
-import { Settings } from '../../../../src/config/settings.ts'
-import { simCrypto } from '../../../sim/crypto.ts'
-import { SimTelemetry } from '../../../sim/telemetry.ts'
 import { SimCluster } from '../../../simulator/cluster.ts'
-import { TOOLS, encodeBatch } from '../../../simulator/records.ts'
+import { encodeBatch } from '../../../simulator/records.ts'
+import { restoreTo } from '../../../simulator/restored.ts'
 import { apiOf, avro, purge, type Api } from './support.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REGISTRY_SEEDS'] ?? 2) }, (_, at) => at + 1)
@@ -149,19 +146,7 @@ test.each(['archive', 'snapshot', 'none'])('a restore skips the lost ids; saved:
       const lost = await at(c, 1)('POST /subjects/b/versions', avro([], 'B'))
       for (const machine of c.machines) machine.wipe()
       const machine = c.addMachine()
-      const ports = {
-        ...TOOLS,
-        crypto: simCrypto(c.prng.fork(), TOOLS.crypto),
-        disk: machine.disk,
-        clock: c.clock,
-        telemetry: new SimTelemetry(() => undefined),
-        store: c.bucket.connect(),
-      }
-      await restoreCluster(
-        ports,
-        new Settings(new Map(Object.entries(machine.settings))),
-        () => undefined,
-      )
+      await restoreTo(c, machine)
       await machine.start()
       const api = at(c, machine.id)
       if (saved === 'archive') expect(await api('GET /schemas/ids/1')).toMatchObject(avro([], 'A'))

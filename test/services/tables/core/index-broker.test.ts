@@ -1,13 +1,12 @@
 // The folder of the indexes in a real broker.
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { startBroker } from '../../../../src/main.ts'
+import { testFolder } from '../../../support/scratch.ts'
 
 test('encryption replaces plain indexes, and the last deleted table leaves none', async () => {
-  const dataDir = fs.mkdtempSync(join(tmpdir(), 'stratalog-index-'))
-  onTestFinished(() => fs.rmSync(dataDir, { recursive: true }))
+  const dataDir = testFolder()
   const folder = join(dataDir, 'tables')
   const indexes = (): string[] => fs.readdirSync(folder).filter((name) => name.endsWith('.db'))
   const stored = (): string =>

@@ -2,10 +2,9 @@
 // for a longer search.
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { OperatingError } from '../../../../src/base/errors.ts'
 import { createClock } from '../../../../src/platform/clock.ts'
 import { folderFiles } from '../../../../src/platform/tables/files.ts'
@@ -18,6 +17,7 @@ import type { TableIndex, Update } from '../../../../src/services/tables/ports/t
 import { tableIndexContract } from '../../../contract/table-index.ts'
 import { build, tools, utf8 } from '../../../record/support.ts'
 import { inProcessEngine } from '../../../sim/table-engine.ts'
+import { testFolder } from '../../../support/scratch.ts'
 
 const RUNS = Number(process.env['INDEX_RUNS'] ?? 10)
 const KEY = new Uint8Array(32).fill(1)
@@ -26,8 +26,7 @@ const ALL = { from: null, to: null }
 const LIMITS = { rowsMax: 1e6, bytesMax: 1e9, isDescending: false, nowMs: 0 }
 let folder: string
 
-beforeEach(() => void (folder = fs.mkdtempSync(join(tmpdir(), 'stratalog-index-'))))
-afterEach(() => fs.rmSync(folder, { recursive: true }))
+beforeEach(() => void (folder = testFolder()))
 
 /** A clock whose timers run only on request. */
 function manualClock() {
@@ -157,13 +156,12 @@ describe.each([
   test('a killed broker finds its last commit, but not in a copy or after a power cut', async () => {
     await kill()
     for (const [name, options] of Object.entries({ copy: {}, reboot: { bootId: 'next' } })) {
-      const other = fs.mkdtempSync(join(tmpdir(), 'stratalog-index-'))
+      const other = testFolder()
       fs.cpSync(folder, other, { recursive: true })
       const owner = fs.readFileSync(join(other, 'owner'), 'utf8')
       const moved = owner.replace(` ${fs.statSync(folder).ino}`, ` ${fs.statSync(other).ino}`)
       if (name === 'reboot') fs.writeFileSync(join(other, 'owner'), moved)
       const offset = await offsetAfterStart({ ...options, folder: other })
-      fs.rmSync(other, { recursive: true })
       expect(offset, name).toBe(0)
     }
     expect(await offsetAfterStart({})).toBe(60)

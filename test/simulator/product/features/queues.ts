@@ -4,9 +4,9 @@
 import { Queue, type QueueRecord } from '../../../../src/client/client.ts'
 import { startProcess, type Process } from '../../../services/queues/process.ts'
 import { configure } from '../../../services/queues/consumer.ts'
+import { Violation } from '../../../support/violation.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
-import { Violation } from '../../restore/site.ts'
 import { BROKER, GATEWAY, type Feature, type World } from '../world.ts'
 
 const GROUP = 'crew'

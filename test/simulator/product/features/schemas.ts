@@ -5,11 +5,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { buildBatch } from '../../../../src/record/builder.ts'
 import { serializer, type Row } from '../../../services/iceberg/support.ts'
+import { Violation } from '../../../support/violation.ts'
 import { pick } from '../../plan.ts'
 import { TOOLS } from '../../records.ts'
 import { report } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
-import { Unavailable, Violation, persist, type Http } from '../../restore/site.ts'
+import { Unavailable, persist, type Http } from '../../restore/site.ts'
 import { BROKER, safeMsOf, type Feature, type World } from '../world.ts'
 import {
   FORMATS,

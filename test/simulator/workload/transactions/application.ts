@@ -3,9 +3,9 @@
 // others meet one of the mishaps in ENDINGS.
 import { must } from '../../../../src/base/assert.ts'
 import { asError } from '../../../../src/base/errors.ts'
+import { Violation } from '../../../support/violation.ts'
 import { isRetriable } from '../../client.ts'
 import { pick, sample } from '../../plan.ts'
-import { Violation } from '../../run.ts'
 import { CommittedReader } from './reader.ts'
 import { type Batch, type Group, type Identity, Session, isRefusal } from './session.ts'
 import { type Stage, type Target, sleep } from './stage.ts'

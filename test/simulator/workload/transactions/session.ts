@@ -9,10 +9,10 @@ import { KafkaError, OperatingError, asError } from '../../../../src/base/errors
 import type { EndTxnResponse } from '../../../../src/wire/messages/26-end-txn.ts'
 import { Api, produceBody } from '../../../broker/requests.ts'
 import type { Completion, Send } from '../../../history/history.ts'
+import { Violation } from '../../../support/violation.ts'
 import { type SimClient, isRetriable, succeeded } from '../../client.ts'
 import { pick } from '../../plan.ts'
 import { type TextRecord, encodeBatch } from '../../records.ts'
-import { Violation } from '../../run.ts'
 import { type Destination, Router, type Stage, type Target, hasCode, sleep } from './stage.ts'
 
 const REPEATED_SHARE = 0.03

@@ -1,7 +1,7 @@
 // Starts the transactional clients of a run, and performs the reads that complete their history.
 import { must } from '../../../../src/base/assert.ts'
+import { Violation } from '../../../support/violation.ts'
 import type { FetchedRecord } from '../../records.ts'
-import { Violation } from '../../run.ts'
 import { Application } from './application.ts'
 import { readCommitted } from './committed.ts'
 import { CommittedReader } from './reader.ts'
