@@ -1,44 +1,21 @@
-// Repeats a step of a link until the loop is closed. Every step can be repeated after any failure.
+// Sets up the loops of links. Every round can be repeated after any failure of the environment.
+import { Loop, type LoopOptions } from '../../../flow/loop.ts'
 import type { LinkDeps } from './context.ts'
 import { expected } from './tasks.ts'
 
-/** A background task with a pause between its steps. */
-export class Loop {
-  /** The error of the last step, or null. */
-  failure: Error | null = null
-  /** The number of steps in a row that have failed. */
-  failures = 0
-  #isClosed = false
-  #woken = Promise.withResolvers<undefined>()
-
-  get isClosed(): boolean {
-    return this.#isClosed
-  }
-
-  /** Starts the steps. `pauseMs` returns the pause after one. */
-  start(deps: LinkDeps, name: string, step: () => Promise<void>, pauseMs: () => number): void {
-    const run = async (): Promise<void> => {
-      while (!this.#isClosed) {
-        const woken = (this.#woken = Promise.withResolvers())
-        this.failure = await step().then(() => null, expected)
-        this.failures = this.failure === null ? 0 : this.failures + 1
-        const delayMs = pauseMs()
-        if (delayMs <= 0) continue
-        const cancel = deps.ports.clock.after(delayMs, () => this.wake())
-        await woken.promise
-        cancel()
-      }
+/** Returns a loop whose owner reads its failures. A bug stops it, and goes to the supervisor. */
+export function linkLoop({ ports, supervisor }: LinkDeps, options: LoopOptions): Loop {
+  const onFailure = (error: unknown): void => {
+    try {
+      expected(error)
+    } catch {
+      loop.stop()
+      throw error
     }
-    deps.supervisor.watch(name, run())
   }
-
-  /** Ends the current or the next pause. */
-  wake(): void {
-    this.#woken.resolve(undefined)
-  }
-
-  close(): void {
-    this.#isClosed = true
-    this.wake()
-  }
+  const loop = new Loop(
+    { clock: ports.clock, background: (name, work) => supervisor.watch(name, work) },
+    { ...options, onFailure },
+  )
+  return loop
 }

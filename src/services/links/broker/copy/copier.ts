@@ -2,13 +2,14 @@
 // and assigns them to lanes. It needs no other broker, so records flow while the steward is away.
 import { errorName } from '../../../../base/error-codes.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
-import { backoffMs } from '../../../../flow/backoff.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
+import { SERVICE_RETRY } from '../../../../flow/retry-policies.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { MetadataResponse } from '../../../../wire/messages/03-metadata.ts'
 import { copiesOf, isSelected } from '../../core/plan.ts'
 import type { LinkDeps } from '../context.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { At, SourceCluster } from '../source/cluster.ts'
 import { commit, orNull } from '../tasks.ts'
 import { Lane, type LaneOwner } from './lane.ts'
@@ -21,7 +22,7 @@ const LANES = 4
 const PREPARING_MAX = 64
 /** The intervals between the searches for leaders, and between the attempts of a stopped mirror. */
 const REFRESH_MS = 2000
-const RETRY_MS = 200
+const UNASSIGNED_MS = 200
 const STOPPED_MS = 3000
 
 /** One revision of a link on one broker. */
@@ -31,7 +32,7 @@ export class Copier implements LaneOwner {
   readonly source: SourceCluster
   readonly throttle: Throttle
   readonly mirrors = new Map<Partition, Mirror>()
-  readonly #loop = new Loop()
+  readonly #loop: Loop
   readonly #lanes = new Map<string, Lane>()
   readonly #assigned = new Map<Mirror, Lane>()
   #hasUnassigned = false
@@ -52,6 +53,12 @@ export class Copier implements LaneOwner {
       deps.settings.broker.linkFetchMemoryBytes,
     )
     this.share(1 / deps.member.image().state.brokers.size)
+    this.#loop = linkLoop(deps, {
+      name: 'assign the partitions of a link',
+      round: () => this.#assignAll(),
+      pauseMs: () => (this.#hasUnassigned ? UNASSIGNED_MS : REFRESH_MS),
+      backoff: SERVICE_RETRY,
+    })
   }
 
   /** Why a partition has just been interrupted, or null. */
@@ -62,12 +69,7 @@ export class Copier implements LaneOwner {
   }
 
   start(): void {
-    const pauseMs = (): number => {
-      const { failures } = this.#loop
-      if (failures > 0) return backoffMs(failures, { firstMs: RETRY_MS, waitMsMax: STOPPED_MS })
-      return this.#hasUnassigned ? RETRY_MS : REFRESH_MS
-    }
-    this.#loop.start(this.deps, 'assign the partitions of a link', () => this.#assignAll(), pauseMs)
+    this.#loop.start(AT_ONCE)
   }
 
   /** Sets this broker's part of the link's bandwidth. */
@@ -82,7 +84,7 @@ export class Copier implements LaneOwner {
   }
 
   close(): void {
-    this.#loop.close()
+    this.#loop.stop()
     for (const lane of this.#lanes.values()) lane.close()
     this.source.close()
   }
@@ -90,7 +92,7 @@ export class Copier implements LaneOwner {
   setBack(mirror: Mirror, cause: string | null): void {
     const nowMs = this.deps.ports.clock.monotonicMs()
     this.#unassign(mirror)
-    mirror.retryMs = nowMs + (mirror.problem === null ? RETRY_MS / 2 : STOPPED_MS)
+    mirror.retryMs = nowMs + (mirror.problem === null ? UNASSIGNED_MS / 2 : STOPPED_MS)
     if (cause !== null) this.#setback = { cause, atMs: nowMs }
     if (!this.#hasUnassigned) this.#loop.wake()
     this.#hasUnassigned = true

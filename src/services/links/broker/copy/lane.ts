@@ -4,13 +4,15 @@
 // A lane holds one response at a time. It uses a fetch session (KIP-227), so that idle partitions
 // cost no bytes. A partition with an error leaves the lane, and the copier assigns it again.
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
-import { backoffMs, sleep } from '../../../../flow/backoff.ts'
+import { sleep } from '../../../../flow/backoff.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
+import { SERVICE_RETRY } from '../../../../flow/retry-policies.ts'
 import { operation } from '../../../../kafka-connection/dialer.ts'
 import { fetchRequest, fetchResponse } from '../../../../wire/messages/01-fetch.ts'
 import type { FetchRequest, PartitionData } from '../../../../wire/messages/01-fetch.ts'
 import { ZERO_UUID, type Input } from '../../../../wire/schema.ts'
 import { isThinned } from '../../core/batches.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { check } from '../source/cluster.ts'
 import type { BrokerConnection } from '../../../../kafka-connection/connection.ts'
 import { expected, later } from '../tasks.ts'
@@ -23,7 +25,6 @@ import { FETCH_BYTES_MAX, type Throttle } from './throttle.ts'
 const IDS_FROM = 13
 const WAIT_MS = 400
 const RELIEF_MS = 2
-const BACKOFF = { firstMs: 100, waitMsMax: 3000 }
 
 /** The copier, as its lanes see it. */
 export interface LaneOwner extends Copying {
@@ -35,7 +36,7 @@ export interface LaneOwner extends Copying {
 /** One connection with its partitions. */
 export class Lane {
   readonly mirrors = new Set<Mirror>()
-  readonly loop = new Loop()
+  readonly #loop: Loop
   readonly #owner: LaneOwner
   readonly #brokerId: number
   #connection: BrokerConnection | null = null
@@ -52,22 +53,29 @@ export class Lane {
     this.#owner = owner
     this.#brokerId = brokerId
     this.#knowsPurges = owner.link.source.kind === 'stratalog'
+    this.#loop = linkLoop(owner.deps, {
+      name: 'fetch for a link',
+      round: () =>
+        this.#fetch().catch((error: unknown) => {
+          this.#connection?.close()
+          for (const mirror of this.mirrors) this.#setBack(mirror, expected(error).message)
+          throw error
+        }),
+      pauseMs: () => this.#pauseMs(),
+      backoff: SERVICE_RETRY,
+    })
   }
 
   start(): void {
-    const pauseMs = (): number => {
-      if (this.loop.failures > 0) return backoffMs(this.loop.failures, BACKOFF)
-      const throttledMs = this.#connection?.throttledMs ?? 0
-      const quotaMs = throttledMs - this.#owner.deps.ports.clock.monotonicMs()
-      return this.mirrors.size === 0 ? WAIT_MS : Math.max(quotaMs, this.#owner.throttle.waitMs())
-    }
-    const step = (): Promise<void> =>
-      this.#fetch().catch((error: unknown) => {
-        this.#connection?.close()
-        for (const mirror of this.mirrors) this.#setBack(mirror, expected(error).message)
-        throw error
-      })
-    this.loop.start(this.#owner.deps, 'fetch for a link', step, pauseMs)
+    this.#loop.start(AT_ONCE)
+  }
+
+  #pauseMs(): number {
+    if (this.mirrors.size === 0) return WAIT_MS
+    const { deps, throttle } = this.#owner
+    const quotaMs = (this.#connection?.throttledMs ?? 0) - deps.ports.clock.monotonicMs()
+    const waitMs = Math.max(quotaMs, throttle.waitMs())
+    return waitMs > 0 ? waitMs : AT_ONCE
   }
 
   /** Adds a prepared partition. A response in flight does not count for it. */
@@ -75,7 +83,7 @@ export class Lane {
     this.mirrors.add(mirror)
     if (this.#knowsPurges) this.#added.add(mirror)
     this.#isChanged = true
-    if (this.mirrors.size === 1 && this.loop.failures === 0) this.loop.wake()
+    if (this.mirrors.size === 1 && this.#loop.failures === 0) this.#loop.wake()
   }
 
   /** Removes a partition. The lane appends to it no more. */
@@ -87,7 +95,7 @@ export class Lane {
   }
 
   close(): void {
-    this.loop.close()
+    this.#loop.stop()
     this.mirrors.clear()
     this.#sent.clear()
     this.#connection?.close()
@@ -106,7 +114,7 @@ export class Lane {
       for (const mirror of this.#sent.keys()) this.#setBack(mirror, null)
       this.#connection = await source.connect(source.brokers.get(this.#brokerId))
       this.#connection.reusesMemory = true
-      if (this.loop.isClosed) this.#connection.close()
+      if (this.#loop.isClosed) this.#connection.close()
       return
     }
     const added = [...this.#added]

@@ -5,6 +5,7 @@ import { FormatError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { Share } from '../../../../cluster/links/state.ts'
+import { RETRY_MS } from '../../../../flow/retry-policies.ts'
 import { committedBatches } from '../../../../record/committed.ts'
 import * as header from '../../../../record/header.ts'
 import type { Partition } from '../../../../replication/partition.ts'
@@ -23,7 +24,6 @@ import { expected } from '../tasks.ts'
 /** The rows in the lane at a time. Clients need the rest of its room. */
 const ROWS_MAX = 500
 const BYTES_MAX = 4 * MiB
-const RETRY_MS = 500
 /** A failure becomes a problem after this long. A failover of a leader ends sooner. */
 const QUIET_MS = 10_000
 
@@ -82,7 +82,7 @@ export class Inflow {
       const cause = `Partition ${this.leader.index}: ${expected(error).message}`
       const subject = { link: this.share.link, topic: this.leader.topic }
       const nowMs = clock.monotonicMs()
-      this.retryMs = nowMs + RETRY_MS
+      this.retryMs = nowMs + RETRY_MS.write
       this.#failedMs = Math.min(this.#failedMs, nowMs)
       if (nowMs - this.#failedMs >= QUIET_MS)
         this.#problem = problemOf(kindOf(error), subject, cause)

@@ -3,6 +3,7 @@
 // there is none. It lasts through the link's revisions, so that a pause keeps its positions.
 import { MiB } from '../../../../base/units.ts'
 import { linksOf } from '../../../../cluster/links/state.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
 import { operation } from '../../../../kafka-connection/dialer.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import { fetchRequest, fetchResponse } from '../../../../wire/messages/01-fetch.ts'
@@ -11,7 +12,7 @@ import { sharedBy } from '../../core/sharing.ts'
 import type { LinkDeps } from '../context.ts'
 import type { Copier } from '../copy/copier.ts'
 import { leaderNow } from '../copy/log.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { At, check } from '../source/cluster.ts'
 import type { BrokerConnection } from '../../../../kafka-connection/connection.ts'
 import { Inflow } from './inflow.ts'
@@ -27,29 +28,31 @@ export class Merger {
   readonly #deps: LinkDeps
   readonly #name: string
   readonly #copier: () => Copier | undefined
-  readonly #loop = new Loop()
   /** By the id of the source's broker. */
   readonly #fetchers = new Map<number, Loop>()
+  readonly #loop: Loop
   #inflows = new Map<Partition, Inflow>()
+  #isClosed = false
 
   constructor(deps: LinkDeps, name: string, copier: () => Copier | undefined) {
     this.#deps = deps
     this.#name = name
     this.#copier = copier
+    this.#loop = linkLoop(deps, {
+      name: 'find the leaders of shared tables',
+      round: () => this.#assign(),
+      pauseMs: REFRESH_MS,
+    })
   }
 
   start(): void {
-    this.#loop.start(
-      this.#deps,
-      'find the leaders of shared tables',
-      () => this.#assign(),
-      () => REFRESH_MS,
-    )
+    this.#loop.start(AT_ONCE)
   }
 
   close(): void {
+    this.#isClosed = true
     this.#inflows.clear()
-    for (const loop of [this.#loop, ...this.#fetchers.values()]) loop.close()
+    for (const loop of [this.#loop, ...this.#fetchers.values()]) loop.stop()
   }
 
   reports(): Report[] {
@@ -63,7 +66,7 @@ export class Merger {
     const link = linksOf(image).get(this.#name)
     const before = this.#inflows
     this.#inflows = new Map()
-    for (const { topic, share } of link && !this.#loop.isClosed ? sharedBy(image, link) : []) {
+    for (const { topic, share } of link && !this.#isClosed ? sharedBy(image, link) : []) {
       for (const partition of share.state === 'merging' ? topic.partitions.keys() : []) {
         const leader = leaderNow(this.#deps, { topicId: topic.id, partition })
         if (leader === null) continue
@@ -99,13 +102,10 @@ export class Merger {
   }
 
   #startFetcher(brokerId: number): void {
-    if (brokerId < 0 || this.#fetchers.has(brokerId) || this.#loop.isClosed) return
+    if (brokerId < 0 || this.#fetchers.has(brokerId) || this.#isClosed) return
     const { clock } = this.#deps.ports
-    const loop = new Loop()
     let connection: BrokerConnection | undefined
-    let pauseMs = 0
-    const step = async (): Promise<void> => {
-      pauseMs = WAIT_MS
+    const round = async (): Promise<number | void> => {
       const copier = this.#copier()
       const due = [...this.#inflows.values()].filter(
         (one) => one.brokerId === brokerId && one.retryMs <= clock.monotonicMs(),
@@ -115,10 +115,11 @@ export class Merger {
       if (connection?.isUsable !== true)
         connection = await source.connect(source.brokers.get(brokerId))
       if (throttle.waitMs() === 0) await this.#fetch(copier, connection, due)
-      pauseMs = Math.max(throttle.waitMs(), connection.throttledMs - clock.monotonicMs(), 1)
+      return Math.max(throttle.waitMs(), connection.throttledMs - clock.monotonicMs(), 1)
     }
+    const loop = linkLoop(this.#deps, { name: 'merge shared tables', pauseMs: WAIT_MS, round })
     this.#fetchers.set(brokerId, loop)
-    loop.start(this.#deps, 'merge shared tables', step, () => pauseMs)
+    loop.start(AT_ONCE)
   }
 
   async #fetch({ throttle }: Copier, connection: BrokerConnection, due: Inflow[]): Promise<void> {

@@ -2,11 +2,12 @@
 // takes its orders from the link's state in the metadata. Its own loop needs only this cluster, so
 // a source that hangs delays no failover.
 import type { Link } from '../../../../cluster/links/state.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
 import { isHarmless, linkProblem } from '../../core/problems.ts'
 import { refused } from '../../core/requests.ts'
 import { isCopying, isLive, listed, statusOf } from '../../core/status.ts'
 import type { Cutover, LinkStatus } from '../../ports/links.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { commitAll, expected } from '../tasks.ts'
 import { freeze, planCutover, release } from './cutover.ts'
 import { Tracker, type StewardDeps } from './tracker.ts'
@@ -23,7 +24,7 @@ const ALIVE_MS = 2000
 export class Steward {
   readonly #deps: StewardDeps
   readonly #tracker: Tracker
-  readonly #loop = new Loop()
+  readonly #loop: Loop
   #link: Link
   #watcher: Watcher | null = null
   /** The kind of each problem that has been logged, by topic. The link's own has no name. */
@@ -33,6 +34,11 @@ export class Steward {
     this.#deps = deps
     this.#link = link
     this.#tracker = new Tracker(deps, link)
+    this.#loop = linkLoop(deps, {
+      name: 'tend a link',
+      round: () => this.#step(),
+      pauseMs: () => this.#pauseMs(),
+    })
   }
 
   get link(): Link {
@@ -40,28 +46,30 @@ export class Steward {
   }
 
   start(): void {
-    const pauseMs = (): number => {
-      const { cut, latest } = this.#tracker
-      if (!isLive(this.#link.state) && this.#loop.failures < QUIET_FAILURES) return PAUSE_MS.urgent
-      const isIdle =
-        isLive(this.#link.state) && (cut?.atMs === latest?.atMs || this.#link.state === 'paused')
-      return isIdle ? PAUSE_MS.idle : PAUSE_MS.behind
-    }
     this.follow(this.#link)
-    this.#loop.start(this.#deps, 'tend a link', () => this.#step(), pauseMs)
+    this.#loop.start(AT_ONCE)
+  }
+
+  #pauseMs(): number {
+    const { cut, latest } = this.#tracker
+    const { state } = this.#link
+    if (!isLive(state) && this.#loop.failures < QUIET_FAILURES) return PAUSE_MS.urgent
+    const isIdle = isLive(state) && (cut?.atMs === latest?.atMs || state === 'paused')
+    return isIdle ? PAUSE_MS.idle : PAUSE_MS.behind
   }
 
   /** Takes a new revision of the link. */
   follow(link: Link): void {
     this.#link = link
     this.#watcher?.close()
-    this.#watcher = isLive(link.state) ? new Watcher(this.#deps, link, this.#tracker) : null
-    this.#watcher?.start(() => this.#loop.wake())
-    this.#loop.wake()
+    const wake = (): void => this.#loop.wake()
+    this.#watcher = isLive(link.state) ? new Watcher(this.#deps, link, this.#tracker, wake) : null
+    this.#watcher?.start()
+    wake()
   }
 
   close(): void {
-    this.#loop.close()
+    this.#loop.stop()
     this.#watcher?.close()
   }
 

@@ -6,11 +6,13 @@ import { LINKS_TOPIC } from '../../../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS } from '../../../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../../../coordinator/runtime.ts'
 import { sleep } from '../../../../flow/backoff.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
+import { RETRY_MS } from '../../../../flow/retry-policies.ts'
 import type { Handover } from '../../core/handover.ts'
 import { copiesOf } from '../../core/plan.ts'
 import { NO_SIGHT, hasEnded, statusOf } from '../../core/status.ts'
 import type { Copies, LinkStatus } from '../../ports/links.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { registerGauges } from '../metrics.ts'
 import { later, type Task, type Tasks } from '../tasks.ts'
 import { copiesIn, handoverOf } from './handover.ts'
@@ -31,7 +33,6 @@ const LIMITS = { ...COORDINATOR_LIMITS, rewriteRecordsMin: 50 }
 /** The wait for a steward, and for its answer. */
 const FAILOVER_MS = 8000
 const ANSWER_MS = 45_000
-const RETRY_MS = 50
 const TOPIC_CHECK_MS = 2000
 
 /** The stewards of the cluster, as one broker sees them. */
@@ -42,7 +43,7 @@ export class Stewards {
   readonly #ask: Task<Question, LinkStatus>
   readonly #handover: Task<string, Handover | null>
   readonly #copies: Task<null, Copies>
-  readonly #creating = new Loop()
+  readonly #creating: Loop
   #notebook: Notebook | null = null
 
   constructor(deps: Deps, tasks: Tasks) {
@@ -63,17 +64,20 @@ export class Stewards {
     }
     this.#handover = tasks.define('handover', (name: string) => handoverOf(open(), name))
     this.#copies = tasks.define('copies', (_: null) => copiesIn(open()))
+    this.#creating = linkLoop(deps, {
+      name: 'create the topic of links',
+      round: async () => {
+        if (this.#lacksTopic) await deps.creator.createOne(LINKS_TOPIC)
+      },
+      pauseMs: TOPIC_CHECK_MS,
+    })
   }
 
   start(): void {
-    const { ports, creator } = this.#deps
-    registerGauges(ports.telemetry, () =>
+    registerGauges(this.#deps.ports.telemetry, () =>
       Array.from(this.#stewards.values(), (one) => one.status()),
     )
-    const create = async (): Promise<void> => {
-      if (this.#lacksTopic) await creator.createOne(LINKS_TOPIC)
-    }
-    this.#creating.start(this.#deps, 'create the topic of links', create, () => TOPIC_CHECK_MS)
+    this.#creating.start(AT_ONCE)
   }
 
   get #lacksTopic(): boolean {
@@ -89,7 +93,7 @@ export class Stewards {
   }
 
   close(): void {
-    this.#creating.close()
+    this.#creating.stop()
     this.#runtime.close()
   }
 
@@ -127,7 +131,7 @@ export class Stewards {
       } catch (error) {
         if (!(error instanceof OperatingError) || ports.clock.monotonicMs() > deadlineMs)
           throw error
-        await sleep(ports.clock, RETRY_MS)
+        await sleep(ports.clock, RETRY_MS.request)
       }
     }
   }

@@ -6,6 +6,7 @@ import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { KiB } from '../../../../base/units.ts'
 import type { Link } from '../../../../cluster/links/state.ts'
 import { sleep } from '../../../../flow/backoff.ts'
+import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
 import { moving } from '../../core/cuts.ts'
 import { withKept } from '../../core/followed.ts'
 import { ReplacedSourceError } from '../../core/lineage.ts'
@@ -15,7 +16,7 @@ import { selects } from '../../core/requests.ts'
 import { listed } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { Moment } from '../../ports/source.ts'
-import { Loop } from '../loop.ts'
+import { linkLoop } from '../loop.ts'
 import { planShares } from '../share/plan.ts'
 import { SourceCluster } from '../source/cluster.ts'
 import { surveyOf, type Survey } from '../source/survey.ts'
@@ -49,7 +50,7 @@ export class Watcher {
   readonly #lister: Lister
   readonly #topics: TopicFollower
   readonly #groupSettings: GroupSettings
-  readonly #loop = new Loop()
+  readonly #loop: Loop
   /** The first moment with the ends that the source still has. */
   #quiet: Moment | null = null
   #moving: readonly string[] = []
@@ -61,7 +62,8 @@ export class Watcher {
   }
   #heardMs: number
 
-  constructor(deps: StewardDeps, link: Link, tracker: Tracker) {
+  /** `onMoment` runs after each moment. */
+  constructor(deps: StewardDeps, link: Link, tracker: Tracker, onMoment: () => void) {
     this.#deps = deps
     this.#link = link
     this.#tracker = tracker
@@ -71,23 +73,21 @@ export class Watcher {
     this.#topics = new TopicFollower(deps, link, this.#source)
     this.#groupSettings = new GroupSettings(deps, link, this.#source)
     this.#heardMs = deps.ports.clock.monotonicMs()
+    const isUrgent = (): boolean => link.state === 'promoting' && this.#loop.failures === 0
+    this.#loop = linkLoop(deps, {
+      name: 'watch the source of a link',
+      round: () => this.#step().then(onMoment),
+      pauseMs: () =>
+        Math.max(isUrgent() ? PROMOTING_MS : INTERVAL_MS, tracker.cutBytes / BYTES_PER_MS),
+    })
   }
 
-  /** Starts to watch. `onMoment` runs after each moment. */
-  start(onMoment: () => void): void {
-    const isUrgent = (): boolean => this.#link.state === 'promoting' && this.#loop.failures === 0
-    const pauseMs = (): number =>
-      Math.max(isUrgent() ? PROMOTING_MS : INTERVAL_MS, this.#tracker.cutBytes / BYTES_PER_MS)
-    this.#loop.start(
-      this.#deps,
-      'watch the source of a link',
-      () => this.#step().then(onMoment),
-      pauseMs,
-    )
+  start(): void {
+    this.#loop.start(AT_ONCE)
   }
 
   close(): void {
-    this.#loop.close()
+    this.#loop.stop()
     this.#source.close()
   }
 
