@@ -3,12 +3,12 @@
 // log. Until then the broker changes nothing.
 import { OperatingError } from '../../base/errors.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'
-import { REMIND_MS } from './discovery.ts'
+import { reminders } from './discovery.ts'
 import { IDENTIFY, QUORUM_STATUS } from './methods.ts'
 
-const RETRY_MS = 250
 /** If all peers respond for this many sessions and elect no controller, they need this log. */
 const ELECTION_SESSIONS = 20
 
@@ -21,12 +21,13 @@ const advice = (book: AddressBook): string =>
 
 /** Resolves once another broker is the controller. Throws `corrupt` if none can be. */
 export async function awaitOtherController(
-  { peers, clock, options, signal, telemetry }: MemberContext,
+  context: MemberContext,
   book: AddressBook,
   damage: Error,
 ): Promise<void> {
+  const { peers, clock, options, signal, telemetry } = context
   let allUpMs = clock.monotonicMs()
-  let remindMs = allUpMs + 2 * options.sessionMs
+  const isReminderDue = reminders(context)
   while (
     book.isClustered &&
     clock.monotonicMs() - allUpMs < ELECTION_SESSIONS * options.sessionMs
@@ -38,14 +39,13 @@ export async function awaitOtherController(
     if (await Promise.any(calls).then(Boolean, () => false)) return
     const greetings = targets.map((to) => peers.call(IDENTIFY, to, {}, limits))
     if (!(await Promise.all(greetings).then(Boolean, () => false))) allUpMs = clock.monotonicMs()
-    if (clock.monotonicMs() >= remindMs) {
-      remindMs = clock.monotonicMs() + REMIND_MS
+    if (isReminderDue()) {
       telemetry.log('warn', 'waiting for other brokers', {
         reasons: [damage.message],
         advice: `start the other brokers. If they are lost, ${advice(book)}`,
       })
     }
-    await sleep(clock, RETRY_MS, signal)
+    await sleep(clock, RETRY_MS.start, signal)
   }
   const text = `${damage.message}. No other broker can replace the metadata: ${advice(book)}`
   throw new OperatingError('corrupt', text, damage)

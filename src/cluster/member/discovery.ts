@@ -8,6 +8,8 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
+import { PEER_RETRY } from '../../flow/retry-policies.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Address } from '../../ports/network.ts'
 import type { AddressBook } from './address-book.ts'
@@ -19,11 +21,17 @@ import { HELLO } from './methods.ts'
 import { isMiss, reachAdvice, reachesItself } from './reach.ts'
 import { VOTERS } from '../decide/voter-plan.ts'
 
-const BACKOFF = { firstMs: 10, waitMsMax: 250 }
 /** Peers per round besides the voters and the configured ones. Later rounds take the next ones. */
 const OTHERS_PER_ROUND = 3
 /** Interval between the log lines of a broker that keeps waiting. */
 export const REMIND_MS = 30_000
+
+/** Paces the log lines of a wait that begins now. It has none in its first two sessions. */
+export function reminders({ clock, options }: MemberContext): () => boolean {
+  const firstMs = clock.monotonicMs() + 2 * options.sessionMs
+  const limiter = new LogLimiter({ windowMs: REMIND_MS })
+  return () => clock.monotonicMs() >= firstMs && limiter.admits(clock.monotonicMs())
+}
 
 /** The state of the local metadata log. */
 export interface LogState extends Pick<Hello, 'lastIndex' | 'isRunning'> {
@@ -77,7 +85,7 @@ export class Discovery {
    */
   async enter(log: LogState, needsPeers: boolean): Promise<'accepted' | 'stale'> {
     const { clock, signal, options } = this.#context
-    let remindMs = clock.monotonicMs() + 2 * options.sessionMs
+    const isReminderDue = reminders(this.#context)
     for (let attempt = 1; ; attempt++) {
       const round = await this.greet(log)
       const { welcomes, errors } = round
@@ -106,28 +114,22 @@ export class Discovery {
       // One peer with a broken resolver must not keep out a broker that most others can dial.
       const isWelcome = welcomes.filter(({ isMember }) => isMember).length > misses
       if (this.#book.isMember ? isWelcome : await this.#tryFounding(round)) return 'accepted'
-      if (clock.monotonicMs() >= remindMs) {
-        remindMs = clock.monotonicMs() + REMIND_MS
-        this.#logWait(log, round)
-      }
-      await sleep(clock, backoffMs(attempt, BACKOFF), signal)
+      if (isReminderDue()) this.#logWait(log, round)
+      await sleep(clock, backoffMs(attempt, PEER_RETRY), signal)
     }
   }
 
   /** Resolves to true once a blank broker could found a cluster, or to false if a peer has one. */
   async wouldFound(): Promise<boolean> {
-    const { clock, signal, options } = this.#context
+    const { clock, signal } = this.#context
     const log = { voters: [], term: 0, lastIndex: 0, isRunning: false }
-    let remindMs = clock.monotonicMs() + 2 * options.sessionMs
+    const isReminderDue = reminders(this.#context)
     for (let attempt = 1; ; attempt++) {
       const round = await this.greet(log)
       if (round.welcomes.some(({ isMember }) => isMember)) return false
       if (this.#mayFound(round)) return true
-      if (clock.monotonicMs() >= remindMs) {
-        remindMs = clock.monotonicMs() + REMIND_MS
-        this.#logWait(log, round)
-      }
-      await sleep(clock, backoffMs(attempt, BACKOFF), signal)
+      if (isReminderDue()) this.#logWait(log, round)
+      await sleep(clock, backoffMs(attempt, PEER_RETRY), signal)
     }
   }
 
