@@ -3,6 +3,7 @@
 import { assert } from '../base/assert.ts'
 import { KafkaError, OperatingError } from '../base/errors.ts'
 import { backoffMs } from '../flow/backoff.ts'
+import { PEER_RETRY } from '../flow/retry-policies.ts'
 import type { Cancel } from '../ports/clock.ts'
 import type { Address, Listener } from '../ports/network.ts'
 import { Callee } from './callee.ts'
@@ -15,7 +16,6 @@ import { PeerLog } from './peer-log.ts'
 import type { Channel, OpenLink, Peers } from './peers.ts'
 import type { PeerProcess } from './processes.ts'
 
-const REDIAL = { firstMs: 20, waitMsMax: 250 }
 /** A link that lasted this long resets the backoff. */
 const STABLE_MS = 1000
 /** A peer that stays unreachable for this long is logged. A normal restart is shorter. */
@@ -80,7 +80,7 @@ export class PeerNetwork implements Peers {
       if (failure === null || failure.cause === 'unserved') reachedMs = nowMs
       else if (nowMs - reachedMs >= UNREACHABLE_MS) this.#log.unreachable(failure.error.message)
       failures = failure === null && nowMs - attemptMs >= STABLE_MS ? 1 : failures + 1
-      const waitMs = backoffMs(failures, REDIAL, () => (1 + crypto.random()) / 2)
+      const waitMs = backoffMs(failures, PEER_RETRY, () => (1 + crypto.random()) / 2)
       cancelStep = clock.after(waitMs, attempt)
     }
     const cancel = (): void => {

@@ -11,6 +11,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { backoffMs } from '../../flow/backoff.ts'
+import { FAILOVER_RETRY } from '../../flow/retry-policies.ts'
 import { failureOf, type PeerMethod } from '../../peer/calls.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
@@ -26,8 +27,6 @@ const FAILOVER_MS = 5_000
 const OUTAGE_MS = 30_000
 /** Maximum number of remembered outages. A full table is cleared. */
 const OUTAGES_MAX = 10_000
-/** Bounds of the exponential backoff. A change of the leader ends it early. */
-const BACKOFF = { firstMs: 5, waitMsMax: 200 }
 /** Time for a replaced leader to report the outcome of a write. */
 const REPLACED_GRACE_MS = 500
 /** Time past the deadline in which the leader can still report its own cause. */
@@ -129,7 +128,7 @@ export class Router {
         if (member.image().isAlone) throw unknownOutcome ?? error
         const isOutage = this.#isOutage(this.#outageKey(target, kind), nowMs >= giveUpMs)
         if (isOutage || nowMs >= deadlineMs) throw unknownOutcome ?? error
-        const untilMs = Math.min(nowMs + backoffMs(attempt, BACKOFF), giveUpMs, deadlineMs)
+        const untilMs = Math.min(nowMs + backoffMs(attempt, FAILOVER_RETRY), giveUpMs, deadlineMs)
         await waits.until(untilMs, signal, (wake) => this.#onReplaced(target, leader, wake))
       }
     }

@@ -8,6 +8,7 @@ import { must } from '../../base/assert.ts'
 import { KafkaError, OperatingError, asError, isDamage } from '../../base/errors.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import { moveAside } from '../../log/store/set-aside.ts'
 import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { listenInternal } from '../../peer/listen.ts'
@@ -52,7 +53,6 @@ const LEAVE_STEP_MS = 1000
 const FOUNDERS_WAIT_MS = 3000
 /** A voter that hangs must not delay a stop for long. */
 const LAST_REPORT_MS = 200
-const DISK_FULL_RETRY_MS = 500
 const NO_IMAGE = ClusterImage.empty()
 
 /** The parts that exist once Raft runs. */
@@ -355,7 +355,7 @@ export class ClusterMember {
     const awaitSpace = (error: Error): Promise<void> => {
       this.#diskFailures.report(this, error, { advice: 'free some disk space' })
       this.#parts?.quorum.handOver()
-      return sleep(clock, DISK_FULL_RETRY_MS, signal)
+      return sleep(clock, RETRY_MS.write, signal)
     }
     const isStandalone = book.isMember && !book.isClustered
     // A new log would know no topics, and the start would delete their files.

@@ -10,6 +10,7 @@ import { must } from '../../base/assert.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import { offset } from '../../base/units.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
+import { REPAIR_RETRY } from '../../flow/retry-policies.ts'
 import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
 import { isValidCopy, rebuildSegment } from '../../log/repair/rebuild.ts'
 import { salvage } from '../../log/repair/salvage.ts'
@@ -23,8 +24,6 @@ import { COPY_BATCHES, NO_COPY, purgedToWith, readCopy, type CopyResponse } from
 
 /** Maximum concurrent repairs. A partition has at most one. */
 const REPAIRS_MAX = 2
-/** The delay after a failed repair. It doubles up to the maximum. */
-const BACKOFF = { firstMs: 250, waitMsMax: 8000 }
 /** Compaction gets this many attempts' time to even out, before a whole log is copied. */
 const MIX_ATTEMPTS_MAX = 6
 const SEAL_CHECK_MS = 10
@@ -164,7 +163,7 @@ export class Repairer {
 
   #postpone({ path }: Damage, missing: Wanted | null): void {
     const failures = (this.#setbacks.get(path)?.failures ?? 0) + 1
-    const retryAtMs = this.#host.store.clock.monotonicMs() + backoffMs(failures, BACKOFF)
+    const retryAtMs = this.#host.store.clock.monotonicMs() + backoffMs(failures, REPAIR_RETRY)
     this.#setbacks.set(path, { failures, retryAtMs, missing })
   }
 }

@@ -10,11 +10,11 @@ import type { MemberContext } from '../context.ts'
 import { FORWARD } from '../methods.ts'
 import type { Quorum } from '../quorum.ts'
 import { voterIds } from '../quorum.ts'
+import { FAILOVER_RETRY } from '../../../flow/retry-policies.ts'
 import type { ControllerService, MethodName } from './controller-service.ts'
 import { decodeValues, encodeValues } from './plain-data.ts'
 import { correctRetried } from './retried-results.ts'
 
-const BACKOFF = { firstMs: 5, waitMsMax: 250 }
 /**
  * A call fails after this many sessions without a controller, so clients get the reason in time.
  */
@@ -86,7 +86,7 @@ export class Forwarder {
     this.#calls += 1
     try {
       for (let number = 1; ; number++) {
-        const waitMs = backoffMs(number, BACKOFF)
+        const waitMs = backoffMs(number, FAILOVER_RETRY)
         const controllerId = await this.#findController(deadlineMs)
         try {
           return await this.#attempt(attempt, controllerId, deadlineMs)

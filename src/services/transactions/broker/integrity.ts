@@ -11,6 +11,7 @@ import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
 import { backoffMs, sleep } from '../../../flow/backoff.ts'
+import { FAILOVER_RETRY } from '../../../flow/retry-policies.ts'
 import { gapEnd } from '../../../log/partition/transactions.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
@@ -24,7 +25,6 @@ const { NONE, NOT_LEADER_OR_FOLLOWER, TRANSACTION_ABORTABLE } = ErrorCode
 
 /** How long a commit waits for an unavailable partition. The client then repeats it. */
 const CHECK_MS = 1000
-const BACKOFF = { firstMs: 5, waitMsMax: 200 }
 
 /** Whether the partition has all that the producer wrote to it since monotonic time `beganMs`. */
 function isWhole(leader: Partition, producer: Producer, beganMs: number): boolean {
@@ -86,7 +86,7 @@ export class Integrity {
       left = results.flatMap(({ branch, code }) => (code === NONE ? [] : [branch]))
       if (left.length === 0) return 'whole'
       if (ports.clock.monotonicMs() >= deadlineMs) return 'unknown'
-      await sleep(ports.clock, backoffMs(attempt, BACKOFF))
+      await sleep(ports.clock, backoffMs(attempt, FAILOVER_RETRY))
     }
   }
 

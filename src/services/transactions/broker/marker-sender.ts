@@ -3,11 +3,11 @@
 // deleted or its coordinator is unloaded.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { backoffMs, sleep } from '../../../flow/backoff.ts'
+import { FAILOVER_RETRY } from '../../../flow/retry-policies.ts'
 import type { Transaction } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
 import { WRITE_MARKERS, type MarkerWrite } from './methods.ts'
 
-const BACKOFF = { firstMs: 5, waitMsMax: 200 }
 /** Maximum markers in one call. */
 const CALL_MARKERS_MAX = 1000
 
@@ -39,7 +39,7 @@ export class MarkerSender {
         const code = await this.#post(leader, { ...marker, topic, partition, version, stamp })
         // A partition that has seen a later epoch has ended this transaction.
         if (code === ErrorCode.NONE || code === ErrorCode.INVALID_PRODUCER_EPOCH) return
-        if (!isOver()) await sleep(ports.clock, backoffMs(attempt, BACKOFF))
+        if (!isOver()) await sleep(ports.clock, backoffMs(attempt, FAILOVER_RETRY))
       }
     }
     await Promise.all(

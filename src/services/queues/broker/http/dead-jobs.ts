@@ -17,6 +17,7 @@ import { RETRY_OFFSET } from '../../../../cluster/decide/internal-topics.ts'
 import type { Outcome } from '../../../../cluster/decision.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { checkWritable } from '../../../../cluster/links/rules.ts'
+import { RACE_ATTEMPTS_MAX } from '../../../../flow/retry-policies.ts'
 import { baseOffset, recordCount } from '../../../../record/header.ts'
 import { GAP_OFFSETS_MIN } from '../../../../tier/bucket/offset-gap.ts'
 import { sizeOf, type Range } from '../../core/spans.ts'
@@ -43,8 +44,6 @@ const PAGE_BYTES = MiB
 const CHECK_MS = 10_000
 /** Maximum number of remembered checks. A full table is cleared. */
 const CHECKS_MAX = 10_000
-/** Maximum attempts of a call that other changes overtake. */
-const ATTEMPTS_MAX = 8
 /** The time limit of a drop at the leader. It covers the election of a controller. */
 const DROP_MS = 20_000
 /** These errors have changed nothing, and end with newer metadata. */
@@ -205,7 +204,7 @@ export class DeadJobKeeper {
 
   /** Runs `use` on the present dead jobs, and again if another change has overtaken it. */
   async #withKept<T>(queue: QueueCall, none: T, use: (kept: Kept) => Promise<T>): Promise<T> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < RACE_ATTEMPTS_MAX; attempt++) {
       try {
         const kept = await this.#find(queue)
         return kept === null ? none : await use(kept)
