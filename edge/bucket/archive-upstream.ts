@@ -3,6 +3,7 @@
 // broker and fail with `retry`.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { sleep } from '../../src/flow/backoff.ts'
 import {
   withDefaultDeadline,
   type Appended,
@@ -96,7 +97,9 @@ export class ArchiveUpstream implements Upstream {
       if (read.parts.length > 0 || read.nextOffset > from || leftMs <= 0) return read
       read.release()
       // Poll the head, because a leader that this gateway cannot reach may still be archiving.
-      await this.#pause(Math.min(leftMs, this.#headAgeMsMax), call.signal)
+      await sleep(this.#clock, Math.min(leftMs, this.#headAgeMsMax), call.signal).catch(() => {
+        throw new OperatingError('closed', 'The read was aborted')
+      })
     }
   }
 
@@ -148,21 +151,6 @@ export class ArchiveUpstream implements Upstream {
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       'The topic or partition is not in the archive, and no broker answers',
     )
-  }
-
-  #pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const stop = (): void => {
-        cancel()
-        reject(new OperatingError('closed', 'The read was aborted'))
-      }
-      const cancel = this.#clock.after(ms, () => {
-        signal?.removeEventListener('abort', stop)
-        resolve()
-      })
-      if (signal?.aborted === true) stop()
-      else signal?.addEventListener('abort', stop, { once: true })
-    })
   }
 }
 

@@ -7,7 +7,8 @@
 // and recreated. They do so for each new reader, and every few seconds for one that goes on.
 import { Cache } from '../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { KafkaError, OperatingError, isClosed } from '../../src/base/errors.ts'
+import { isRetry } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import {
   withDefaultDeadline,
@@ -349,6 +350,4 @@ const LEADERLESS: readonly number[] = [
 
 /** Whether an error means that the upstream is unavailable, as opposed to a rejection. */
 export const isUnavailable = (error: unknown): boolean =>
-  error instanceof KafkaError
-    ? LEADERLESS.includes(error.code)
-    : error instanceof OperatingError && (error.kind === 'retry' || error.kind === 'closed')
+  error instanceof KafkaError ? LEADERLESS.includes(error.code) : isRetry(error) || isClosed(error)

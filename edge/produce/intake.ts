@@ -9,7 +9,6 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { backoffMs, sleep, withRetries } from '../../src/flow/backoff.ts'
-import { TURN_RETRY } from '../../src/flow/retry-policies.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
@@ -43,6 +42,8 @@ export interface IntakeDeps extends SectionSource {
 /** How long a request waits for brokers to drain its producer's earlier requests. */
 const DRAIN_WAIT_MS = 2_000
 const DRAIN_BACKOFF = { firstMs: 25, waitMsMax: 200 }
+/** The retries of a request that has overtaken its predecessor. */
+const TURN_BACKOFF = { firstMs: 2, waitMsMax: 64 }
 
 /** Whether a broker rejected records because of a sequence gap. */
 const isGap = (error: unknown): boolean =>
@@ -56,7 +57,7 @@ export function appendInTurn<T>(
   clock: Pick<Clock, 'after' | 'monotonicMs'>,
   append: () => Promise<T>,
 ): Promise<T> {
-  return withRetries({ clock, attemptsMax: 7, isRetryable: isGap }, TURN_RETRY, () => append())
+  return withRetries({ clock, attemptsMax: 7, isRetryable: isGap }, TURN_BACKOFF, append)
 }
 
 /** Writes produce requests to the bucket. */

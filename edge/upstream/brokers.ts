@@ -9,6 +9,7 @@
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
+import { isRetry } from '../../src/flow/backoff.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
 import {
   QUERY_TIMEOUT_MS,
@@ -305,9 +306,7 @@ const WRONG_BROKER: readonly number[] = [
 
 /** Whether the request was not applied and another broker might serve it. */
 const canFailOver = (error: unknown): boolean =>
-  error instanceof KafkaError
-    ? WRONG_BROKER.includes(error.code)
-    : error instanceof OperatingError && error.kind === 'retry'
+  error instanceof KafkaError ? WRONG_BROKER.includes(error.code) : isRetry(error)
 
 /** Whether a cluster has reported that it has no leader, or that it has lost its controller. */
 function isLeaderless(error: unknown): boolean {

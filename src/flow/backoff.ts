@@ -77,11 +77,17 @@ export async function within(clock: Clock, limitMs: number, work: Promise<unknow
  * handle its own cancellation.
  */
 export const withRetries = async <T>(
-  { clock, random, signal, isRetryable = isRetry, ...limits }: RetryCall,
+  {
+    clock,
+    random,
+    signal,
+    attemptsMax = Infinity,
+    deadlineMs = Infinity,
+    isRetryable = isRetry,
+  }: RetryCall,
   policy: RetryPolicy,
   attempt: (number: number) => Promise<T>,
 ): Promise<T> => {
-  const { attemptsMax = Infinity, deadlineMs = Infinity } = limits
   for (let number = 1; ; number++) {
     try {
       return await attempt(number)

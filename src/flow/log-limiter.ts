@@ -41,9 +41,4 @@ export class LogLimiter {
     this.#lines++
     return true
   }
-
-  /** Ends the window, so that the next line is admitted. */
-  reset(): void {
-    this.#endMs = -Infinity
-  }
 }

@@ -6,8 +6,6 @@ it('LogLimiter admits one line a minute, counted from that line', () => {
   const limiter = new LogLimiter()
   const times = [5, 6, 60_004, 70_000, 129_999, 130_000]
   expect(times.filter((nowMs) => limiter.admits(nowMs))).toEqual([5, 70_000, 130_000])
-  limiter.reset()
-  expect([limiter.admits(130_001), limiter.admits(130_002)]).toEqual([true, false])
 })
 
 it('LogLimiter admits each key once in a window, up to its limit', () => {

@@ -16,8 +16,8 @@ export class ReplicationHealth {
   readonly #ticking: Iterable<Replica>
   #nextCheckMs = 0
   #wasDiskFull = false
-  #wasBlocked = false
-  readonly #blockedLines = new LogLimiter()
+  /** Null unless a blockage has been logged. */
+  #blockedLines: LogLimiter | null = null
   /** The number of stalls since the last log line, and the latest of them. */
   #stalls: { readonly count: number; readonly latest: Stall } | null = null
   readonly #stallLines = new LogLimiter()
@@ -91,11 +91,9 @@ export class ReplicationHealth {
     const blocked = [...this.#ticking].filter(({ blockage }) => blockage !== null)
     const [first] = blocked
     if (first === undefined) {
-      if (this.#wasBlocked) this.#telemetry.log('info', 'partitions accept writes again')
-      this.#wasBlocked = false
-      this.#blockedLines.reset()
-    } else if (this.#blockedLines.admits(nowMs)) {
-      this.#wasBlocked = true
+      if (this.#blockedLines !== null) this.#telemetry.log('info', 'partitions accept writes again')
+      this.#blockedLines = null
+    } else if ((this.#blockedLines ??= new LogLimiter()).admits(nowMs)) {
       const { topicId, index: partition } = first.identity
       this.#telemetry.log('warn', 'partitions cannot accept writes', {
         count: blocked.length,

@@ -21,7 +21,7 @@ export class ControllerSearch {
   readonly #quorum: Quorum
   readonly #discovery: Discovery
   #ticks = 0
-  readonly #reminders = new LogLimiter({ windowMs: REMIND_MS })
+  #reminders: LogLimiter | null = null
   #isGreeting = false
   #reasons: readonly string[] = []
 
@@ -37,7 +37,7 @@ export class ControllerSearch {
     const { driver, leaderId } = this.#quorum
     if (isCaughtUp && leaderId !== -1) {
       this.#ticks = 0
-      this.#reminders.reset()
+      this.#reminders = null
       return
     }
     const { lastIndex } = driver.position
@@ -52,6 +52,7 @@ export class ControllerSearch {
     this.#ticks += 1
     if (isDue && !this.#isGreeting && (isOverdue || !isCaughtUp))
       this.#context.background(this.#greet(log))
+    this.#reminders ??= new LogLimiter({ windowMs: REMIND_MS })
     if (!isOverdue || !this.#reminders.admits(clock.monotonicMs())) return
     if (driver.isStalled) {
       telemetry.log('error', 'cannot write the metadata log', {
