@@ -1,14 +1,14 @@
 // Runs the store contract against the Azure adapters on Azurite.
 import { objectStoreContract } from '../contract/object-store.ts'
 import { openOverFetch } from '../stores/over-fetch.ts'
-import { serverRig } from '../stores/rig.ts'
+import { serverFixture } from '../stores/rig.ts'
 
 objectStoreContract('openAzureStore() on Azurite', async () => ({
-  ...(await serverRig('azurite')),
+  ...(await serverFixture('azurite')),
   manyKeys: 300,
 }))
 
 objectStoreContract('openFetchAzureStore() on Azurite', async () => ({
-  ...(await serverRig('azurite', openOverFetch)),
+  ...(await serverFixture('azurite', openOverFetch)),
   manyKeys: 120,
 }))

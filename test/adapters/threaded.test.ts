@@ -5,12 +5,12 @@ import { withUrgentKeys } from '../../adapters/object-store/threaded/urgent.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { kindOf } from '../contract/disk.ts'
 import { objectStoreContract, patterned } from '../contract/object-store.ts'
-import { serverRig } from '../stores/rig.ts'
+import { serverFixture } from '../stores/rig.ts'
 import { startStoreServer } from '../stores/server.ts'
 
 const thread = new StoreThread()
 objectStoreContract('StoreThread.open() on a fake S3', () =>
-  serverRig('fake-s3', (url, environment) => thread.open(url, environment)),
+  serverFixture('fake-s3', (url, environment) => thread.open(url, environment)),
 )
 
 const MiB = 1 << 20

@@ -8,7 +8,7 @@ import { startBareServer } from '../../src/cli/limits/bare-server.ts'
 import type { BareServer } from '../../src/cli/limits/bare-server.ts'
 import { createNetwork } from '../../src/platform/network.ts'
 import { BatchVerdict, validateBatch } from '../../src/record/validate.ts'
-import { Lab } from '../broker/harness.ts'
+import { BrokerFixture } from '../broker/harness.ts'
 import { createTopic } from '../broker/requests.ts'
 import { RULES, tools } from '../record/support.ts'
 import { testFolder } from '../support/scratch.ts'
@@ -154,7 +154,7 @@ describe('the bare server', () => {
 })
 
 test.skipIf(!hasCompiler)('the workload fails unless its groups get what was sent', async () => {
-  const [lab, generator] = await Promise.all([Lab.disk(), nativeClient()])
+  const [lab, generator] = await Promise.all([BrokerFixture.disk(), nativeClient()])
   const run = async (configs: Record<string, string>) => {
     const { name } = await createTopic(await lab.client(), { partitions: 5, configs })
     const load = { partitions: 5, connections: 2, records: 3, rate: 400, warmup: 0, seconds: 0.1 }

@@ -8,17 +8,17 @@ import type * as m49 from '../../src/wire/messages/49-alter-client-quotas.ts'
 import type * as m50 from '../../src/wire/messages/50-describe-user-scram-credentials.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import type { Input } from '../../src/wire/schema.ts'
-import { batchOf, Client, Lab, openBroker, versionsOf } from './harness.ts'
+import { batchOf, Client, BrokerFixture, openBroker, versionsOf } from './harness.ts'
 import type { Pair } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, newProducer, produce } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 let topic: TopicRef
 let self: number
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
   topic = await createTopic(client, { name: 'known', partitions: 2 })
   self = (await client.call(Api.describeCluster, 0, {})).controllerId

@@ -8,7 +8,7 @@ import * as header from '../../src/record/header.ts'
 import { readAll } from '../record/support.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchOf, batchesIn, Lab, recordsIn } from './harness.ts'
+import { batchOf, batchesIn, BrokerFixture, recordsIn } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,
@@ -20,11 +20,11 @@ import {
   produce,
 } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeEach(async () => {
-  lab = await Lab.disk({ 'log.cleaner.backoff.ms': '20' })
+  lab = await BrokerFixture.disk({ 'log.cleaner.backoff.ms': '20' })
   client = await lab.client()
 })
 afterEach(() => lab.close())

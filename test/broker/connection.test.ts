@@ -9,15 +9,15 @@ import { apiVersionsResponse } from '../../src/wire/messages/18-api-versions.ts'
 import { apiOf } from '../../src/wire/registry.ts'
 import { apis } from '../wire/support.ts'
 import type { Client } from './harness.ts'
-import { batchOf, Lab, recordsIn, valuesIn, versionsOf } from './harness.ts'
+import { batchOf, BrokerFixture, recordsIn, valuesIn, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, fetchBody, produce, produceBody } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory({
+  lab = await BrokerFixture.memory({
     'socket.request.max.bytes': '100000',
     'connections.max.idle.ms': '1200',
   })

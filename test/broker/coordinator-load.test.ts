@@ -2,7 +2,7 @@
 // COORDINATOR_LOAD_IN_PROGRESS when it joins a group or fetches offsets.
 import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../support/wait.ts'
-import { Lab, type Client } from './harness.ts'
+import { BrokerFixture, type Client } from './harness.ts'
 import { Api } from './requests.ts'
 
 const groupId = 'billing'
@@ -23,7 +23,7 @@ async function firstErrorCode(client: Client, version: number): Promise<number |
 }
 
 test.each([2, 4])('FindCoordinator v%i waits for the groups to load', async (version) => {
-  const lab = await Lab.disk({ 'offsets.topic.num.partitions': '2000' })
+  const lab = await BrokerFixture.disk({ 'offsets.topic.num.partitions': '2000' })
   onTestFinished(() => lab.close())
   expect(await firstErrorCode(await lab.client(), version)).toBe(0)
   expect(await firstErrorCode(await lab.restart(), version)).toBe(0)

@@ -5,11 +5,11 @@ import type { Partitions } from '../../src/broker/partitions/partitions.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { CoordinatorLog } from '../../src/coordinator/options.ts'
 import { soleLeader } from '../replication/support.ts'
-import { Harness } from '../log/store-harness.ts'
+import { LogFixture } from '../log/store-harness.ts'
 import { RULES, build, plainRecords } from '../record/support.ts'
 
 /** The log of a topic whose only partition is led here in `leaderEpoch`. */
-function logOf(harness: Harness, leaderEpoch: number): CoordinatorLog {
+function logOf(harness: LogFixture, leaderEpoch: number): CoordinatorLog {
   const leader = soleLeader(harness.store, harness.at(0), { ...RULES, compression: 'producer' })
   const partitions = {
     image: () => ({ topicByName: () => ({ partitions: new Map([[0, { leaderEpoch }]]) }) }),
@@ -21,7 +21,7 @@ function logOf(harness: Harness, leaderEpoch: number): CoordinatorLog {
 }
 
 test('append() refuses a writer of another leader epoch', async () => {
-  const harness = await Harness.fresh()
+  const harness = await LogFixture.fresh()
   const log = logOf(harness, 3)
   const append = (epoch: number): Promise<unknown> =>
     harness.run(log.append(0, build(plainRecords(1)), epoch))
@@ -30,7 +30,7 @@ test('append() refuses a writer of another leader epoch', async () => {
 })
 
 test('read() waits until it is settled whether the last append is part of the log', async () => {
-  const harness = await Harness.fresh()
+  const harness = await LogFixture.fresh()
   const offsets = logOf(harness, 0)
   const readAll = async (): Promise<number> => {
     let bytes = 0

@@ -2,14 +2,14 @@
 // responses are those of Apache Kafka 4.3.1.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until } from '../support/wait.ts'
-import { batchOf, Lab } from './harness.ts'
+import { batchOf, BrokerFixture } from './harness.ts'
 import type { Client } from './harness.ts'
 import { Api, createTopic, produce } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
   const find = () =>
     client.call(Api.findCoordinator, 4, { keyType: 0, coordinatorKeys: ['any group'] })

@@ -6,16 +6,16 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { PartitionView } from '../../src/replication/read/partition-view.ts'
 import type { FetchResponse } from '../../src/wire/messages/01-fetch.ts'
 import type { Client } from './harness.ts'
-import { batchOf, Lab, valuesIn } from './harness.ts'
+import { batchOf, BrokerFixture, valuesIn } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetchBody, produce } from './requests.ts'
 
 const SLOTS = 8
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory({ 'max.incremental.fetch.session.cache.slots': String(SLOTS) })
+  lab = await BrokerFixture.memory({ 'max.incremental.fetch.session.cache.slots': String(SLOTS) })
   client = await lab.client()
 })
 afterAll(() => lab.close())

@@ -9,7 +9,7 @@ import {
   Client,
   batchesIn,
   batchOf,
-  Lab,
+  BrokerFixture,
   openBroker,
   recordsIn,
   valuesIn,
@@ -26,12 +26,12 @@ import {
   produce,
 } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 let other: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory({ 'fetch.max.bytes': '40000' })
+  lab = await BrokerFixture.memory({ 'fetch.max.bytes': '40000' })
   client = await lab.client()
   other = await lab.client()
 })

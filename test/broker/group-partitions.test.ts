@@ -4,10 +4,10 @@ import { afterEach, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { Lab } from './harness.ts'
+import { BrokerFixture } from './harness.ts'
 import { Api, createTopic } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 afterEach(() => lab.close())
 
 const GROUPS = Array.from({ length: 20 }, (_, i) => `group ${String(i)}`)
@@ -38,7 +38,7 @@ async function committed(client: Client, topic: string): Promise<(number | undef
 const expected = (from: number): number[] => GROUPS.map((_, i) => from + i)
 
 test('stay when the topic gets more partitions, and when the setting changes', async () => {
-  lab = await Lab.disk({ 'offsets.topic.num.partitions': '2' })
+  lab = await BrokerFixture.disk({ 'offsets.topic.num.partitions': '2' })
   let client = await lab.client()
   const { name } = await createTopic(client)
   await commitAll(client, name, 100)

@@ -7,14 +7,14 @@ import type { JoinGroupResponse } from '../../src/wire/messages/11-join-group.ts
 import { utf8 } from '../record/support.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { Lab, versionsOf } from './harness.ts'
+import { BrokerFixture, versionsOf } from './harness.ts'
 import { Api, createTopic } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
 })
 afterAll(() => lab.close())
@@ -451,7 +451,7 @@ describe('max.message.bytes of __consumer_offsets says how large a group may be'
 
 test('group.max.size counts members, and no ids that were only handed out', async () => {
   const settings = { 'group.max.size': '1', 'group.initial.rebalance.delay.ms': '300' }
-  const small = await Lab.memory(settings)
+  const small = await BrokerFixture.memory(settings)
   try {
     const groupId = newGroup()
     const protocols = [{ name: 'range', metadata: utf8('m') }]

@@ -12,7 +12,7 @@ import { LogStore } from '../../src/log/store/log-store.ts'
 import { startBroker } from '../../src/main.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { testFolder } from '../support/scratch.ts'
-import { Client, Lab, batchOf, valuesIn } from './harness.ts'
+import { Client, BrokerFixture, batchOf, valuesIn } from './harness.ts'
 import { Api, createTopic, fetch as fetchRecords, produce } from './requests.ts'
 
 const planted = (): never => {
@@ -55,7 +55,7 @@ test.each([
   ['thrown', planted],
   ['swallowed', swallowed],
 ])('An assertion %s in an append is neither acknowledged nor flushed', async (_, bug) => {
-  const lab = await Lab.disk({}, 'silent')
+  const lab = await BrokerFixture.disk({}, 'silent')
   try {
     const client = await lab.client()
     const bystander = await lab.client()
@@ -78,7 +78,7 @@ test.each([
 })
 
 test('An assertion behind an HTTP route fails the request and closes the broker', async () => {
-  const lab = await Lab.disk({}, 'silent')
+  const lab = await BrokerFixture.disk({}, 'silent')
   try {
     const url = `http://127.0.0.1:${lab.broker.http.port}`
     vi.spyOn(HealthProbes.prototype, 'whyNotStop').mockImplementation(() => {
@@ -113,7 +113,7 @@ test('An assertion during the start fails it', async () => {
 })
 
 test('An assertion during the shutdown prevents the clean mark', async () => {
-  const lab = await Lab.disk({}, 'silent')
+  const lab = await BrokerFixture.disk({}, 'silent')
   vi.spyOn(Partitions.prototype, 'leave').mockImplementation(() => {
     swallowed()
     return Promise.resolve()

@@ -235,7 +235,7 @@ export const versionsOf = ({ request: { min, max } }: Pair<unknown, unknown>): n
   Array.from({ length: max - min + 1 }, (_, i) => min + i)
 
 /** A broker and its test clients. */
-export class Lab {
+export class BrokerFixture {
   broker: RunningBroker
   readonly #options: StartBrokerOptions
   readonly #clients: Client[] = []
@@ -252,16 +252,16 @@ export class Lab {
   }
 
   /** A broker whose data is in memory. */
-  static async memory(settings: Readonly<Record<string, string>> = {}): Promise<Lab> {
+  static async memory(settings: Readonly<Record<string, string>> = {}): Promise<BrokerFixture> {
     const options: StartBrokerOptions = { memory: true, settings, logLevel: 'error' }
-    return new Lab(await startBroker(options), options, null)
+    return new BrokerFixture(await startBroker(options), options, null)
   }
 
   /** A broker on a fresh directory, which can be restarted. */
   static async disk(
     settings: Readonly<Record<string, string>> = {},
     logLevel: 'error' | 'silent' = 'error',
-  ): Promise<Lab> {
+  ): Promise<BrokerFixture> {
     const directory = newFolder('data')
     const options: StartBrokerOptions = {
       dataDir: directory,
@@ -277,7 +277,7 @@ export class Lab {
         ...settings,
       },
     }
-    return new Lab(await startBroker(options), options, directory)
+    return new BrokerFixture(await startBroker(options), options, directory)
   }
 
   async client(): Promise<Client> {
@@ -301,13 +301,13 @@ export class Lab {
   }
 
   /** Simulates a kill by starting a broker on a copy of the live data. The caller closes it. */
-  async killedCopy(change: (directory: string) => void = () => undefined): Promise<Lab> {
+  async killedCopy(change: (directory: string) => void = () => undefined): Promise<BrokerFixture> {
     const from = must(this.directory, 'directory')
     const directory = newFolder('data')
     copyLiveDirectory(from, directory)
     change(directory)
     const options = { ...this.#options, dataDir: directory }
-    return new Lab(await startBroker(options), options, directory)
+    return new BrokerFixture(await startBroker(options), options, directory)
   }
 
   async close(): Promise<void> {

@@ -2,15 +2,15 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { Client } from './harness.ts'
-import { batchOf, Lab, valuesIn, versionsOf } from './harness.ts'
+import { batchOf, BrokerFixture, valuesIn, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, newProducer, produce } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
 })
 afterAll(() => lab.close())
@@ -188,7 +188,7 @@ describe('a producer', () => {
 })
 
 test('a producer is forgotten after producer.id.expiration.ms, another is not [I7]', async () => {
-  const short = await Lab.memory({
+  const short = await BrokerFixture.memory({
     'producer.id.expiration.ms': '200',
     'log.retention.check.interval.ms': '20',
   })

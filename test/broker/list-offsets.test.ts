@@ -9,16 +9,16 @@ import type { Codec } from '../../src/ports/compression.ts'
 import { tools, utf8 } from '../record/support.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchesIn, batchOf, Lab, versionsOf } from './harness.ts'
+import { batchesIn, batchOf, BrokerFixture, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetch, listOffset, produce } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 const NOW = Date.now()
 
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
 })
 afterAll(() => lab.close())
@@ -238,7 +238,7 @@ describe('DeleteRecords', () => {
 })
 
 test('retention by size and by time moves the log start over whole segments [D2, L2]', async () => {
-  const own = await Lab.memory({ 'log.retention.check.interval.ms': '20' })
+  const own = await BrokerFixture.memory({ 'log.retention.check.interval.ms': '20' })
   const there = await own.client()
   const segments = { 'segment.bytes': '1048576' }
   const large = (timestampMs: number) => batchOf(['x'.repeat(600_000)], { timestampMs })

@@ -6,15 +6,15 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { ZERO_UUID } from '../../src/wire/schema.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchOf, Lab, valuesIn, versionsOf } from './harness.ts'
+import { batchOf, BrokerFixture, valuesIn, versionsOf } from './harness.ts'
 import { Api, createTopic, describeTopic, fetch, produce } from './requests.ts'
 
 const NO_OPERATIONS = -2147483648
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeAll(async () => {
-  lab = await Lab.memory({ 'num.partitions': '3' })
+  lab = await BrokerFixture.memory({ 'num.partitions': '3' })
   client = await lab.client()
 })
 afterAll(() => lab.close())
@@ -128,7 +128,7 @@ describe('Metadata', () => {
         (await produce(client, { name, topicId: '' }, batchOf(['a']), { version: 9 })).errorCode,
       ).toBe(0)
     }
-    const other = await Lab.memory({ 'auto.create.topics.enable': 'false' })
+    const other = await BrokerFixture.memory({ 'auto.create.topics.enable': 'false' })
     const there = await other.client()
     expect((await describeTopic(there, 'never', { create: true })).errorCode).toBe(3)
     const all = await there.call(Api.metadata, 9, { topics: null })

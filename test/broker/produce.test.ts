@@ -8,16 +8,16 @@ import { buildBatch } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
 import { altered, readAll, tools, utf8 } from '../record/support.ts'
 import type { Client } from './harness.ts'
-import { batchesIn, batchOf, Lab, recordsIn, valuesIn, versionsOf } from './harness.ts'
+import { batchesIn, batchOf, BrokerFixture, recordsIn, valuesIn, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, produce, produceBody } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 let topic: TopicRef
 
 beforeAll(async () => {
-  lab = await Lab.memory()
+  lab = await BrokerFixture.memory()
   client = await lab.client()
   topic = await createTopic(client)
 })

@@ -7,7 +7,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { utf8 } from '../record/support.ts'
 import { until } from '../support/wait.ts'
 import type { Client } from './harness.ts'
-import { batchesIn, batchOf, Lab, recordsIn, valuesIn, versionsOf } from './harness.ts'
+import { batchesIn, batchOf, BrokerFixture, recordsIn, valuesIn, versionsOf } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,
@@ -21,11 +21,11 @@ import {
   produce,
 } from './requests.ts'
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeEach(async () => {
-  lab = await Lab.disk()
+  lab = await BrokerFixture.disk()
   client = await lab.client()
 })
 afterEach(() => lab.close())
@@ -251,7 +251,7 @@ describe('after a restart', () => {
 
 test('corrupt data returns an error that each version understands [F20]', async () => {
   await lab.close()
-  lab = await Lab.disk({}, 'silent')
+  lab = await BrokerFixture.disk({}, 'silent')
   client = await lab.client()
   const topic = await createTopic(client, { configs: { 'segment.bytes': '1048576' } })
   const value = 'x'.repeat(500_000)
@@ -302,7 +302,7 @@ describe('after a kill', () => {
 
   test('a damaged partition is refused alone, and whole again when its file is [J2]', async () => {
     await lab.close()
-    lab = await Lab.disk({}, 'silent')
+    lab = await BrokerFixture.disk({}, 'silent')
     client = await lab.client()
     const topic = await createTopic(client, { partitions: 2 })
     for (const partition of [0, 1]) {

@@ -5,7 +5,7 @@ import { Settings } from '../../src/config/settings.ts'
 import * as m19 from '../../src/wire/messages/19-create-topics.ts'
 import * as m32 from '../../src/wire/messages/32-describe-configs.ts'
 import * as m44 from '../../src/wire/messages/44-incremental-alter-configs.ts'
-import { Lab } from './harness.ts'
+import { BrokerFixture } from './harness.ts'
 import { world } from './handlers/support.ts'
 
 const CREATE = { request: m19.createTopicsRequest, response: m19.createTopicsResponse }
@@ -30,7 +30,7 @@ afterEach(() => {
 
 test('a broker starts, reports effective values and allows other changes', async () => {
   const checks = lenient()
-  const lab = await Lab.disk()
+  const lab = await BrokerFixture.disk()
   try {
     const before = await lab.client()
     const topic = { name: 't', numPartitions: 1, replicationFactor: 1, configs: STORED }

@@ -12,7 +12,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { wrapped } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { fetchUntil } from './consumer.ts'
-import { batchOf, Client, Lab, openBroker, recordsIn } from './harness.ts'
+import { batchOf, Client, BrokerFixture, openBroker, recordsIn } from './harness.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetch, listOffset, produce } from './requests.ts'
 
@@ -34,11 +34,11 @@ const VALUE = 'v'.repeat(50_000)
 const RECORDS = 100
 const START_MS = Date.now() - 1_000_000
 
-let lab: Lab
+let lab: BrokerFixture
 let client: Client
 
 beforeEach(async () => {
-  lab = await Lab.disk(SETTINGS)
+  lab = await BrokerFixture.disk(SETTINGS)
   client = await lab.client()
 })
 afterEach(() => lab.close())

@@ -6,7 +6,7 @@ import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 import type { BalancePreview } from '../../src/wire/cluster-admin.ts'
 import { freeBasePort } from './security/ports.ts'
-import { Stage } from './security/stage.ts'
+import { SecureFixture } from './security/stage.ts'
 
 interface Plan extends BalancePreview {
   readonly moves: readonly { topic: string; from: number[]; to: number[] }[]
@@ -17,7 +17,7 @@ const VALUE_BYTES = 200_000
 const VALUE = randomBytes(VALUE_BYTES / 2).toString('hex')
 const TOPICS = ['local-a', 'tiered-a', 'local-b', 'tiered-b', 'local-c', 'tiered-c']
 
-const stage = new Stage()
+const stage = new SecureFixture()
 const brokers: RunningBroker[] = []
 
 const plan = async (): Promise<Plan> =>

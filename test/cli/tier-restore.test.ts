@@ -3,7 +3,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, Lab } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { suiteFolder } from '../support/scratch.ts'
 import { until } from '../support/wait.ts'
@@ -27,7 +27,7 @@ const files = (pattern: RegExp): string[] =>
 
 beforeAll(async () => {
   await runCli(['key', 'generate', keys], { services })
-  const lab = await Lab.disk({
+  const lab = await BrokerFixture.disk({
     'store.url': `file://${bucket}`,
     'encryption.key.file': keys,
     'tier.check.interval.ms': '20',

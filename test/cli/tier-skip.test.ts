@@ -4,7 +4,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, Lab } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { newFolder, removeFolder } from '../support/folders.ts'
 import { until } from '../support/wait.ts'
@@ -27,7 +27,7 @@ function lose(pattern: RegExp, kept: number): void {
 }
 
 test('lets a running leader resume archiving after lost offsets', async () => {
-  const lab = await Lab.disk(
+  const lab = await BrokerFixture.disk(
     {
       'store.url': `file://${folder}`,
       'tier.check.interval.ms': '20',
@@ -102,7 +102,7 @@ test('skips the records of lost packs, and no others', async () => {
     'tier.snapshot.interval.ms': '20',
     'diskless.cache.bytes': '65536',
   }
-  const lab = await Lab.disk(settings, 'silent')
+  const lab = await BrokerFixture.disk(settings, 'silent')
   try {
     const client = await lab.client()
     const configs = { 'storage.mode': 'bucket' }

@@ -15,7 +15,7 @@ import { headKey } from '../../src/tier/keys.ts'
 import { encodeHead } from '../../src/tier/manifest/head.ts'
 import { encodeOwner } from '../../src/tier/bucket/claim.ts'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, Lab } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/harness.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { suiteFolder } from '../support/scratch.ts'
 import { keptOpen } from '../support/stores.ts'
@@ -30,7 +30,7 @@ const RECORDS = 80
 const EARLIEST_PENDING = -6
 
 beforeAll(async () => {
-  const lab = await Lab.disk({
+  const lab = await BrokerFixture.disk({
     'store.url': url,
     'tier.check.interval.ms': '20',
     'tier.snapshot.interval.ms': '20',

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { bundle } from '../../infra/release/bundle.ts'
 import { connect } from '../../src/client/client.ts'
 import { testFolder } from '../support/scratch.ts'
-import { openStage } from './stage.ts'
+import { openFixture } from './stage.ts'
 
 it.each([
   ['connect', 6_250],
@@ -18,7 +18,7 @@ it.each([
 })
 
 it('makes topics once and lists them', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   const { log } = stage
   const settings = { 'cleanup.policy': 'compact' }
   const made = await log.createTopic('a', { partitions: 2, settings })

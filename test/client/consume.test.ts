@@ -4,12 +4,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { ConsumeOptions, Gap } from '../../src/client/client.ts'
 import { connect } from '../../src/client/client.ts'
 import { openGateway } from '../edge/support.ts'
-import { openStage, formatRecord } from './stage.ts'
-import type { Stage } from './stage.ts'
+import { openFixture, formatRecord } from './stage.ts'
+import type { Fixture } from './stage.ts'
 
-let stage: Stage
+let stage: Fixture
 beforeAll(async () => {
-  stage = await openStage()
+  stage = await openFixture()
 })
 afterAll(() => stage[Symbol.asyncDispose]())
 

@@ -7,12 +7,12 @@ import { Drain } from '../../src/tier/intake/drain.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
 import { openGateway } from '../edge/support.ts'
 import type { Fault } from './proxy.ts'
-import { openStage } from './stage.ts'
-import type { Stage } from './stage.ts'
+import { openFixture } from './stage.ts'
+import type { Fixture } from './stage.ts'
 
-let stage: Stage
+let stage: Fixture
 beforeAll(async () => {
-  stage = await openStage()
+  stage = await openFixture()
 })
 afterAll(() => stage[Symbol.asyncDispose]())
 

@@ -6,12 +6,12 @@ import { Prng } from '../../src/base/prng.ts'
 import { Producer, connect, type ProducerOptions } from '../../src/client/client.ts'
 import type { NewRecord } from '../../src/client/records.ts'
 import { numbers, openOutage } from './outage.ts'
-import { openStage, type Stage } from './stage.ts'
+import { openFixture, type Fixture } from './stage.ts'
 
 describe('Producer with a broker', () => {
-  let stage: Stage
+  let stage: Fixture
   beforeAll(async () => {
-    stage = await openStage()
+    stage = await openFixture()
   })
   afterAll(() => stage[Symbol.asyncDispose]())
   const open = (options: Partial<ProducerOptions> = {}) =>

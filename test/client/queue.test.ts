@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Queue, type QueueRecord } from '../../src/client/client.ts'
-import { openStage } from './stage.ts'
+import { openFixture } from './stage.ts'
 
 test('work() settles each record as its handler says, and keeps slow ones leased', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   const values = [
     'slow',
     'fails',
@@ -46,7 +46,7 @@ test('work() settles each record as its handler says, and keeps slow ones leased
 })
 
 test('work() tells a handler that its lease is lost', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   await stage.direct.produce('jobs', [{ value: 'a' }])
   const queue = new Queue({ url: stage.proxy.url, topic: 'jobs', group: 'g', leaseMs: 1000 })
   const stop = new AbortController()
@@ -61,7 +61,7 @@ test('work() tells a handler that its lease is lost', async () => {
 })
 
 test('work() releases the job and rejects if onError throws', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   await stage.direct.produce('jobs', [{ value: 'a' }])
   const queue = new Queue({ url: stage.proxy.url, topic: 'jobs', group: 'g', leaseMs: 60_000 })
   const working = queue.work(() => Promise.reject(new Error('down')), {

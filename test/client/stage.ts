@@ -5,7 +5,7 @@ import { startBroker } from '../../src/main.ts'
 import { openProxy } from './proxy.ts'
 import type { Proxy } from './proxy.ts'
 
-export interface Stage extends AsyncDisposable {
+export interface Fixture extends AsyncDisposable {
   readonly proxy: Proxy
   /** A client that connects through the proxy. */
   readonly log: Log
@@ -16,7 +16,7 @@ export interface Stage extends AsyncDisposable {
   stored(topic: string, partitions: number): Promise<string[]>
 }
 
-export async function openStage(): Promise<Stage> {
+export async function openFixture(): Promise<Fixture> {
   const broker = await startBroker({ memory: true })
   const proxy = await openProxy(broker.http.port)
   const direct = connect({ url: `http://127.0.0.1:${broker.http.port}` })

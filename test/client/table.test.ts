@@ -8,12 +8,12 @@ import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { Tables } from '../../src/services/tables/ports/tables.ts'
 import { jsonOf, listOf, openGateway } from '../edge/support.ts'
-import { openStage, type Stage } from './stage.ts'
+import { openFixture, type Fixture } from './stage.ts'
 
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
-  stage = await openStage()
+  stage = await openFixture()
   await stage.direct.table('t').define({ partitions: 2 })
 }, 60_000)
 afterAll(() => stage[Symbol.asyncDispose]())

@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { expect, it } from 'vitest'
 import { StratalogError, connect } from '../../src/client/client.ts'
-import { openStage } from './stage.ts'
+import { openFixture } from './stage.ts'
 
 const RECORDS = { records: { out: [{ value: 'a' }] } }
 
 it('the documented worker handles each order once, however many copies run', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   const log = stage.direct
   for (const name of ['orders', 'invoices', 'mails']) await log.createTopic(name, { partitions: 1 })
   const page = readFileSync(new URL('../../docs/guides/gateway.md', import.meta.url), 'utf8')
@@ -34,7 +34,7 @@ it.each([undefined, NaN])('transact() refuses the expected offset %s', async (ex
 })
 
 it('transact() commits once if the response is lost', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   await stage.direct.createTopic('out', { partitions: 1 })
   let sends = 0
   const lossy = async (url: string, init: RequestInit): Promise<Response> => {
@@ -72,7 +72,7 @@ it.each([
 })
 
 it('read() and consume() pass the isolation level on', async () => {
-  await using stage = await openStage()
+  await using stage = await openFixture()
   const log = stage.direct
   await log.createTopic('out', { partitions: 1 })
   await log.createTopic('table', { settings: { 'cleanup.policy': 'compact' } })

@@ -8,7 +8,7 @@ import { keptBlocksContract } from './kept-blocks.ts'
 import { blockOf, same } from './test-blocks.ts'
 
 /** One cache under test. */
-export interface BlockCacheRig {
+export interface BlockCacheFixture {
   readonly cache: BlockCache & { readonly usedBytes: number }
   /** Lets time pass until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
@@ -20,11 +20,11 @@ export interface BlockCacheRig {
 /** Declares the suite for one implementation. `make` creates a cache of the given size. */
 export const blockCacheContract = (
   name: string,
-  make: (bytesMax: number) => Promise<BlockCacheRig>,
+  make: (bytesMax: number) => Promise<BlockCacheFixture>,
 ): void => {
   keptBlocksContract(name, () => make(8 * MiB))
   describe(`${name} satisfies the BlockCache contract`, () => {
-    let rig: BlockCacheRig
+    let rig: BlockCacheFixture
     beforeEach(async () => {
       rig = await make(8 * MiB)
     })
@@ -32,7 +32,7 @@ export const blockCacheContract = (
 
     const spec = (
       criterion: string,
-      body: (cache: BlockCacheRig['cache']) => Promise<void>,
+      body: (cache: BlockCacheFixture['cache']) => Promise<void>,
     ): void => {
       it(criterion, () => rig.run(body(rig.cache)))
     }
@@ -160,7 +160,7 @@ export const blockCacheContract = (
 }
 
 /** Runs random concurrent puts, gets and drops, and checks every result. */
-async function runRandomOperations({ cache, idle }: BlockCacheRig, prng: Prng): Promise<void> {
+async function runRandomOperations({ cache, idle }: BlockCacheFixture, prng: Prng): Promise<void> {
   const last = new Map<string, Uint8Array>()
   let hits = 0
   const get = async (key: string): Promise<void> => {

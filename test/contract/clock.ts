@@ -3,16 +3,16 @@ import { beforeEach, describe, expect, it } from 'vitest'
 import type { Clock } from '../../src/ports/clock.ts'
 
 /** One clock under test. */
-export interface ClockRig {
+export interface ClockFixture {
   readonly clock: Clock
   /** Lets time pass until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
 }
 
 /** Declares the suite for one implementation. */
-export const clockContract = (name: string, makeRig: () => ClockRig): void => {
+export const clockContract = (name: string, makeRig: () => ClockFixture): void => {
   describe(`${name} satisfies the Clock contract`, () => {
-    let rig: ClockRig
+    let rig: ClockFixture
     let clock: Clock
     beforeEach(() => {
       rig = makeRig()

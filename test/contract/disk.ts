@@ -5,7 +5,7 @@ import { DIRECT_ALIGNMENT, pageAlignedMemory } from '../../src/ports/disk.ts'
 import type { Disk } from '../../src/ports/disk.ts'
 
 /** One disk under test. */
-export interface DiskRig {
+export interface DiskFixture {
   readonly disk: Disk
   /** Advances simulated time, if any, until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
@@ -33,9 +33,9 @@ const readAll = async (disk: Disk, path: string): Promise<Uint8Array> => {
 }
 
 /** Declares the suite for one implementation. */
-export const diskContract = (name: string, makeRig: () => Promise<DiskRig>): void => {
+export const diskContract = (name: string, makeRig: () => Promise<DiskFixture>): void => {
   describe(`${name} satisfies the Disk contract`, () => {
-    let rig: DiskRig
+    let rig: DiskFixture
     beforeEach(async () => {
       rig = await makeRig()
     })

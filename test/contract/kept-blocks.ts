@@ -7,7 +7,7 @@ import type { BlockCache } from '../../src/tier/read/block-reader.ts'
 import { blockOf, same } from './test-blocks.ts'
 
 /** An empty cache under test. */
-export interface KeptBlocksRig {
+export interface KeptBlocksFixture {
   readonly cache: Pick<BlockCache, 'get' | 'put'>
   /** Lets time pass until the promise settles. */
   run<T>(promise: Promise<T>): Promise<T>
@@ -27,9 +27,9 @@ const KEYS = [
 ]
 
 /** Declares the suite for one implementation. */
-export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksRig>): void => {
+export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksFixture>): void => {
   describe(`${name} keeps blocks`, () => {
-    let rig: KeptBlocksRig
+    let rig: KeptBlocksFixture
     beforeEach(async () => {
       rig = await make()
     })
@@ -37,7 +37,7 @@ export const keptBlocksContract = (name: string, make: () => Promise<KeptBlocksR
 
     const spec = (
       criterion: string,
-      body: (cache: KeptBlocksRig['cache']) => Promise<void>,
+      body: (cache: KeptBlocksFixture['cache']) => Promise<void>,
     ): void => {
       it(criterion, () => rig.run(body(rig.cache)))
     }

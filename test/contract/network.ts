@@ -5,7 +5,7 @@ import type { Connection, ConnectionHandler, Listener, Network } from '../../src
 import { kindOf } from './disk.ts'
 
 /** One network under test. */
-export interface NetworkRig {
+export interface NetworkFixture {
   readonly network: Network
   /** Where to listen. */
   readonly host: string
@@ -41,9 +41,9 @@ const echo = (connection: Connection): ConnectionHandler => ({
 })
 
 /** Declares the suite for one implementation. */
-export const networkContract = (name: string, makeRig: () => Promise<NetworkRig>): void => {
+export const networkContract = (name: string, makeRig: () => Promise<NetworkFixture>): void => {
   describe(`${name} satisfies the Network contract`, () => {
-    let rig: NetworkRig
+    let rig: NetworkFixture
     let listeners: Listener[]
     let accepted: Connection[]
     beforeEach(async () => {

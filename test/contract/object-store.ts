@@ -8,7 +8,7 @@ import { SpoiledMemory } from '../tier/support.ts'
 import { kindOf } from './disk.ts'
 
 /** A store under test and the known behaviour of its server. */
-export interface StoreRig {
+export interface StoreFixture {
   /** Opens an empty bucket or prefix. May be called several times for the same bucket. */
   open(): Promise<ObjectStore>
   /** Opens it with invalid credentials. Omitted if the store has no credentials. */
@@ -109,9 +109,9 @@ const keysOf = async (store: ObjectStore, prefix: string, limit: number): Promis
 }
 
 /** Declares the suite for one implementation. */
-export const objectStoreContract = (name: string, makeRig: () => Promise<StoreRig>): void => {
+export const objectStoreContract = (name: string, makeRig: () => Promise<StoreFixture>): void => {
   describe(`${name} satisfies the ObjectStore contract`, () => {
-    let rig: StoreRig
+    let rig: StoreFixture
     let store: ObjectStore
     let tests = 0
     beforeAll(async () => {

@@ -16,7 +16,7 @@ import type {
 import { build, tools } from '../record/support.ts'
 
 /** The engines under test. Each one finds the indexes of the one before it. */
-export interface EngineRig {
+export interface EngineFixture {
   start(): TableEngine
   /** Makes one database call fail, after this many more. */
   failAfter?(calls: number): void
@@ -201,7 +201,7 @@ const again = <Result>(call: () => Promise<Result>): Promise<Result> =>
     throw error
   })
 
-async function run(rig: EngineRig, steps: readonly Step[]): Promise<void> {
+async function run(rig: EngineFixture, steps: readonly Step[]): Promise<void> {
   let engine = rig.start()
   const openBoth = () => Promise.all(['a', 'b'].map((name) => engine.open(name)))
   try {
@@ -255,7 +255,7 @@ async function run(rig: EngineRig, steps: readonly Step[]): Promise<void> {
 
 /** Checks random sequences. A failure names the seed. */
 export function tableIndexContract(
-  rig: EngineRig,
+  rig: EngineFixture,
   options: fc.Parameters<[Step[]]>,
 ): Promise<void> {
   const steps = fc.array(step, { minLength: 4, maxLength: 16, size: 'max' })

@@ -9,7 +9,7 @@ import * as header from '../../src/record/header.ts'
 import { NOW, altered, build, readAll, utf8 } from '../record/support.ts'
 
 /** One upstream under test. */
-export interface UpstreamRig {
+export interface UpstreamFixture {
   readonly upstream: Upstream
   /** Stops the broker behind it. */
   stop(): Promise<void>
@@ -48,9 +48,9 @@ const READ = { from: 0, bytesMax: 1_000_000, waitMs: 0 }
 const LONG = { ...READ, waitMs: 30_000 }
 
 /** Declares the suite for one implementation. */
-export const upstreamContract = (name: string, make: () => Promise<UpstreamRig>): void => {
+export const upstreamContract = (name: string, make: () => Promise<UpstreamFixture>): void => {
   describe(`${name} satisfies the Upstream contract`, () => {
-    let rig: UpstreamRig
+    let rig: UpstreamFixture
     let upstream: Upstream
     const orders: Place = { topic: 'orders', partition: 0 }
 

@@ -25,7 +25,7 @@ interface Taken {
   readonly duplicate: boolean
 }
 
-interface Stage {
+interface Fixture {
   /**
    * How brokers handle appends. 'lost' appends but loses the response. 'split' is 'down' for the
    * first partition and 'lost' for the others.
@@ -37,7 +37,7 @@ interface Stage {
   values(): Promise<string[]>
 }
 
-async function open(partitions = 1): Promise<Stage> {
+async function open(partitions = 1): Promise<Fixture> {
   const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }
   const sim = new SimUpstream(ports)
   const { id } = await sim.createTopic({ name: 't', partitions, settings: {} })
@@ -73,7 +73,7 @@ async function open(partitions = 1): Promise<Stage> {
       return sim.append({ topic: 't', partition }, bytes)
     },
   })
-  const stage: Stage = {
+  const stage: Fixture = {
     brokers: 'down',
     post: async (body, headers = {}, query = '') =>
       app.request(`/v1/topics/t/records${query}`, { method: 'POST', body, headers }),

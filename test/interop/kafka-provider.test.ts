@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import { Stage } from '../cli/security/stage.ts'
+import { SecureFixture } from '../cli/security/stage.ts'
 
 const { KAFKA_PROVIDER, PATH } = process.env
 /** The provider cannot import a quota. */
@@ -59,7 +59,7 @@ resource "kafka_quota" "it" {
 const options = { skip: KAFKA_PROVIDER === undefined, timeout: 600_000 }
 
 test('Mongey/kafka creates, changes, imports and destroys, without drift', options, async () => {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   await stage.init()
   await stage.start({ 'log.retention.hours': '100' })

@@ -3,13 +3,13 @@
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { Harness, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './store-harness.ts'
 
-type Bed = Harness & { readonly disk: SimDisk }
+type SimFixture = LogFixture & { readonly disk: SimDisk }
 
 /** Ten sealed segments of four records, and an active one of two. */
-async function filled(): Promise<Bed> {
-  const bed = await Harness.fresh({ disk: { garbage: true } })
+async function filled(): Promise<SimFixture> {
+  const bed = await LogFixture.fresh({ disk: { garbage: true } })
   bed.startEpoch(0)
   for (let i = 0; i < 10; i++) {
     for (let j = 0; j < 2; j++) bed.append(0, { size: 500, count: 2, producerId: j })
@@ -20,20 +20,20 @@ async function filled(): Promise<Bed> {
   return bed
 }
 
-const state = (bed: Harness): unknown => {
+const state = (bed: LogFixture): unknown => {
   const { logStart, localStart, nextOffset, segments } = bed.at(0)
   return { logStart, localStart, nextOffset, first: segments[0]?.base }
 }
 
 /** A store on the same disk, or on an image of it. */
-async function reopened(bed: Bed, disk: SimDisk, clean: boolean): Promise<Bed> {
+async function reopened(bed: SimFixture, disk: SimDisk, clean: boolean): Promise<SimFixture> {
   const { scheduler, models } = bed
   bed.clock.kill()
   if (!clean) bed.disk.kill()
-  return (await Harness.open({ scheduler, disk }, models, TINY, clean)) as Bed
+  return (await LogFixture.open({ scheduler, disk }, models, TINY, clean)) as SimFixture
 }
 
-const segmentFiles = async (bed: Bed): Promise<string[]> => {
+const segmentFiles = async (bed: SimFixture): Promise<string[]> => {
   const { topicId } = bed.at(0).identity
   const names = await bed.run(bed.disk.list(`topics/${topicId}/0`))
   return names.filter((name) => name.endsWith('.seg'))
@@ -74,7 +74,7 @@ describe('a log with an archived prefix', () => {
         const before = (
           await scheduler.settle(image.list(`topics/${bed.at(0).identity.topicId}/0`))
         ).filter((name) => name.endsWith('.seg')).length
-        const next = (await Harness.open({ scheduler, disk: image }, copies, TINY)) as Bed
+        const next = (await LogFixture.open({ scheduler, disk: image }, copies, TINY)) as SimFixture
         const { logStart, localStart, nextOffset } = next.at(0)
         expect([logStart, nextOffset]).toEqual([0, 42])
         expect([0, 28]).toContain(localStart)
@@ -101,7 +101,7 @@ describe('a log with an archived prefix', () => {
     expect(state(bed)).toEqual(expected)
     for (const image of bed.disk.crashImages(10)) {
       const { scheduler, models } = bed
-      const next = await Harness.open({ scheduler, disk: image }, models, TINY)
+      const next = await LogFixture.open({ scheduler, disk: image }, models, TINY)
       expect(state(next)).toEqual(expected)
       await next.verify(0)
       next.clock.kill()

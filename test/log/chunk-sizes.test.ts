@@ -1,12 +1,12 @@
 // Tests how the size of write cache chunks follows the traffic.
 import { expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
-import { Harness } from './store-harness.ts'
+import { LogFixture } from './store-harness.ts'
 
 const BATCH_BYTES = 16 * KiB
 
-function open(writeMs = 0.1): Promise<Harness> {
-  return Harness.fresh({
+function open(writeMs = 0.1): Promise<LogFixture> {
+  return LogFixture.fresh({
     settings: [{ ackAfter: 'memory', segmentBytes: 1024 * MiB, flushMs: 1e9, flushBytes: 1e9 }],
     options: { cacheBytes: 16 * MiB },
     disk: { latencies: { transferMs: [writeMs, writeMs], syncMs: [1, 1], entriesMs: [0, 0] } },
@@ -14,7 +14,11 @@ function open(writeMs = 0.1): Promise<Harness> {
 }
 
 /** Appends `bytes` at `mibPerSecond` and returns the size of the last chunk. */
-async function lastChunkBytes(it: Harness, bytes: number, mibPerSecond: number): Promise<number> {
+async function lastChunkBytes(
+  it: LogFixture,
+  bytes: number,
+  mibPerSecond: number,
+): Promise<number> {
   for (let sent = 0; sent < bytes; sent += BATCH_BYTES) {
     it.append(0, { size: BATCH_BYTES })
     await it.scheduler.advance((1000 * BATCH_BYTES) / (mibPerSecond * MiB))

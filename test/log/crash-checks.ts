@@ -9,7 +9,7 @@ import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
-import { Harness, MODES, Model, TINY, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, settings } from './store-harness.ts'
 
 const KIB = 1024
 
@@ -100,7 +100,7 @@ export async function runScenario(
   })
   let disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
   for (let life = 0; life < shape.lives; life++) {
-    const harness = await Harness.open({ scheduler, disk }, models, sized)
+    const harness = await LogFixture.open({ scheduler, disk }, models, sized)
     if (shape.writeEnospc !== undefined) disk.faults.rates = { writeEnospc: shape.writeEnospc }
     const rename = disk.rename.bind(disk)
     disk.rename = (from, to) => {
@@ -134,7 +134,7 @@ export async function runScenario(
     }
     disk = images[chosen] as SimDisk
     if (life + 1 === shape.lives) return
-    const again = await Harness.open({ scheduler, disk }, known, sized)
+    const again = await LogFixture.open({ scheduler, disk }, known, sized)
     await checkStore(again, { keptAll: chosen === 1, counts })
     again.clock.kill()
     disk.kill()
@@ -151,7 +151,7 @@ export async function runScenario(
 }
 
 async function act(
-  harness: Harness,
+  harness: LogFixture,
   prng: Prng,
   shape: ScenarioShape,
   counts: ScenarioCounts,
@@ -235,7 +235,7 @@ async function checkImage(
   options: LogStoreOptions,
   how: CheckOptions & { readonly prng: Prng },
 ): Promise<void> {
-  const harness = await Harness.open(at, models, options)
+  const harness = await LogFixture.open(at, models, options)
   await checkStore(harness, how)
   // Run the further checks on a quarter of the images, to leave time for more images.
   if (!how.prng.chance(0.25)) {
@@ -259,7 +259,7 @@ async function checkImage(
   if (clean) await harness.close()
   harness.clock.kill()
   at.disk.kill()
-  const again = await Harness.open(at, models, options, clean)
+  const again = await LogFixture.open(at, models, options, clean)
   for (const model of models) {
     if (model.settings.ackAfter === 'memory' && !clean) continue
     await again.verify(model.index)
@@ -270,7 +270,7 @@ async function checkImage(
 }
 
 /** Checks a store recovered from a crash image against the models. */
-async function checkStore(harness: Harness, how: CheckOptions): Promise<void> {
+async function checkStore(harness: LogFixture, how: CheckOptions): Promise<void> {
   for (const model of harness.models) {
     const log = harness.at(model.index)
     const name = `partition ${model.index} (${model.settings.ackAfter})`

@@ -5,13 +5,13 @@ import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
-import { Harness, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, Model, TINY, partition, settings } from './store-harness.ts'
 
-type SimHarness = Harness & { readonly disk: SimDisk }
+type SimFixture = LogFixture & { readonly disk: SimDisk }
 
 /** Returns a store that has acknowledged records and a stalled journal. */
-async function stalled(count = 1): Promise<{ harness: SimHarness; makeRoom: () => void }> {
-  const harness = await Harness.fresh({
+async function stalled(count = 1): Promise<{ harness: SimFixture; makeRoom: () => void }> {
+  const harness = await LogFixture.fresh({
     settings: [{}, { ackAfter: 'write', segmentBytes: 4 << 20 }, {}],
   })
   for (let i = 0; i < 9; i++) harness.append(i % 3, { size: 4_000, producerId: 1 })
@@ -23,9 +23,9 @@ async function stalled(count = 1): Promise<{ harness: SimHarness; makeRoom: () =
 }
 
 /** Recovers the partitions of `old` from `disk`. */
-async function recovered(old: SimHarness, disk: SimDisk): Promise<Harness> {
+async function recovered(old: SimFixture, disk: SimDisk): Promise<LogFixture> {
   const models = old.models.map((model) => model.copy())
-  const harness = await Harness.open({ scheduler: old.scheduler, disk }, models)
+  const harness = await LogFixture.open({ scheduler: old.scheduler, disk }, models)
   for (const model of models) {
     const end = harness.at(model.index).nextOffset
     expect(end).toBeGreaterThanOrEqual(model.settings.ackAfter === 'fsync' ? model.acked : 0)
@@ -97,7 +97,7 @@ describe('a journal on a full disk', () => {
   })
 
   it('stages more frames than its buffer holds while stalled', async () => {
-    const harness = await Harness.fresh({
+    const harness = await LogFixture.fresh({
       settings: Array.from({ length: 40 }, () => ({})),
       options: { cacheBytes: 4 << 20 },
     })
@@ -138,7 +138,7 @@ it('a journal retries a failed preallocation once space is available', async () 
   const scheduler = new Scheduler()
   const disk = new SimDisk(scheduler, new Prng(1))
   const makeRoom = disk.faults.fill('journal/0')
-  const harness = await Harness.open({ scheduler, disk }, [new Model(0, settings())], TINY)
+  const harness = await LogFixture.open({ scheduler, disk }, [new Model(0, settings())], TINY)
   await harness.settle()
   expect(disk.faults.counts.ENOSPC).toBe(1)
   makeRoom()

@@ -3,12 +3,15 @@ import { expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeFileHeader } from '../../src/log/journal/journal-format.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { Harness, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './store-harness.ts'
 
 const OPTIONS = { ...TINY, journal: { fileBytes: 64 * 1024, filesTarget: 5, filesMax: 8 } }
 
 it('LogStore opens after a crash while startup was freeing the journal', async () => {
-  const old = await Harness.fresh({ settings: [{ segmentBytes: 1 << 22 }, {}], options: OPTIONS })
+  const old = await LogFixture.fresh({
+    settings: [{ segmentBytes: 1 << 22 }, {}],
+    options: OPTIONS,
+  })
   for (let i = 0; i < 84; i++) {
     old.append(i % 2, { size: 6_000 })
     if (i % 4 === 0) await old.scheduler.advance(2)
@@ -33,10 +36,10 @@ it('LogStore opens after a crash while startup was freeing the journal', async (
       return null
     })
     const at = { scheduler: old.scheduler, disk }
-    const started = await Harness.open(at, old.models, OPTIONS).catch(() => null)
+    const started = await LogFixture.open(at, old.models, OPTIONS).catch(() => null)
     if (started !== null) break
     for (const image of disk.crashImages(2)) {
-      const next = await Harness.open({ ...at, disk: image }, old.models, OPTIONS)
+      const next = await LogFixture.open({ ...at, disk: image }, old.models, OPTIONS)
       await next.verify(0)
       await next.verify(1)
       next.clock.kill()
@@ -45,7 +48,7 @@ it('LogStore opens after a crash while startup was freeing the journal', async (
 })
 
 it('LogStore names the damaged journal file and the remedy', async () => {
-  const old = await Harness.fresh({ options: OPTIONS })
+  const old = await LogFixture.fresh({ options: OPTIONS })
   for (let i = 0; i < 30; i++) {
     old.append(0, { size: 6_000 })
     await old.scheduler.advance(2)
@@ -58,7 +61,7 @@ it('LogStore names the damaged journal file and the remedy', async () => {
   const refused = async (damage: (disk: SimDisk) => void | Promise<void>): Promise<string> => {
     const [disk] = [...sound.crashImages(1)] as [SimDisk]
     await damage(disk)
-    return Harness.open({ ...at, disk }, old.models, OPTIONS).then(
+    return LogFixture.open({ ...at, disk }, old.models, OPTIONS).then(
       () => 'opened',
       (error: unknown) => String(error),
     )

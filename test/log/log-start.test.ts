@@ -19,7 +19,7 @@ const starts = (log: number, local: number = log): LogStarts => ({
 })
 
 /** LogBounds that start at 0 and record their writes. Writes fail while `broken` is set. */
-class Rig {
+class Fixture {
   readonly written: [number, number][] = []
   broken = false
   readonly bounds = new LogBounds(starts(0), async ({ log, local }) => {
@@ -31,7 +31,7 @@ class Rig {
 
 describe('LogBounds', () => {
   it('writes only offsets that increase', async () => {
-    const { bounds, written } = new Rig()
+    const { bounds, written } = new Fixture()
     await bounds.save(starts(0, 10))
     expect([bounds.log, bounds.local]).toEqual([0, 0])
     bounds.raise(starts(0, 10))
@@ -53,7 +53,7 @@ describe('LogBounds', () => {
   })
 
   it('never writes lower offsets after higher ones, regardless of raise()', async () => {
-    const { bounds, written } = new Rig()
+    const { bounds, written } = new Fixture()
     await Promise.all([
       bounds.save(starts(10)),
       bounds.save(starts(5, 20)),
@@ -67,7 +67,7 @@ describe('LogBounds', () => {
   })
 
   it('retries a failed write on the next save', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     rig.broken = true
     const failed = rig.bounds.save(starts(3))
     const behind = rig.bounds.save(starts(2, 9))
@@ -80,7 +80,7 @@ describe('LogBounds', () => {
   })
 
   it('finishes the in-flight write on close and rejects queued saves', async () => {
-    const { bounds, written } = new Rig()
+    const { bounds, written } = new Fixture()
     const begun = bounds.save(starts(3))
     await Promise.resolve()
     await Promise.resolve()
@@ -98,7 +98,7 @@ describe('LogBounds', () => {
   it('never decreases under any sequence of save() and raise()', async () => {
     const prng = new Prng(5)
     for (let round = 0; round < 100; round++) {
-      const rig = new Rig()
+      const rig = new Fixture()
       const work: Promise<void>[] = []
       for (let i = 0; i < 12; i++) {
         const log = prng.below(100)

@@ -6,20 +6,20 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { crypto, joined } from './batches.ts'
-import { Harness, MODES, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from './store-harness.ts'
 
 const KIB = 1024
 
 /** Opens another store on the same disk, as the next process does. */
-async function reopened(old: Harness, clean: boolean): Promise<Harness> {
+async function reopened(old: LogFixture, clean: boolean): Promise<LogFixture> {
   old.clock.kill()
   if (old.disk instanceof SimDisk) old.disk.kill()
-  return Harness.open({ scheduler: old.scheduler, disk: old.disk }, old.models, TINY, clean)
+  return LogFixture.open({ scheduler: old.scheduler, disk: old.disk }, old.models, TINY, clean)
 }
 
 describe('LogStore', () => {
   it.each(MODES)('acknowledges, reads back and reopens cleanly after %s appends', async (mode) => {
-    const harness = await Harness.fresh({ settings: [{ ackAfter: mode }] })
+    const harness = await LogFixture.fresh({ settings: [{ ackAfter: mode }] })
     for (let i = 0; i < 40; i++) harness.append(0, { size: 500 * (i % 9), count: 1 + (i % 3) })
     await harness.settle()
     expect(harness.models[0]?.acked).toBe(harness.models[0]?.end)
@@ -31,7 +31,7 @@ describe('LogStore', () => {
   })
 
   it('acknowledges fsync appends only once the journal is durable', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     harness.append(0)
     await harness.run(Promise.resolve())
     expect(harness.models[0]?.acked).toBe(0)
@@ -43,7 +43,7 @@ describe('LogStore', () => {
     'works with a journal and a cache far smaller than its data (%s)',
     async (mode) => {
       const small = { ackAfter: mode, segmentBytes: 300 * KIB, flushBytes: 16 * KIB }
-      const harness = await Harness.fresh({ settings: [small, small, small] })
+      const harness = await LogFixture.fresh({ settings: [small, small, small] })
       const prng = new Prng(5)
       for (let i = 0; i < 250; i++) {
         while (harness.store.pressed) await harness.scheduler.advance(1)
@@ -68,7 +68,7 @@ describe('LogStore', () => {
 
   it('reuses three journal files while a single partition is written', async () => {
     const journal = { fileBytes: 1024 * KIB, filesTarget: 4, filesMax: 16 }
-    const harness = await Harness.fresh({
+    const harness = await LogFixture.fresh({
       settings: [{ ackAfter: 'write', segmentBytes: 64 * 1024 * KIB }],
       options: { journal },
     })
@@ -82,7 +82,7 @@ describe('LogStore', () => {
   it('runs on a disk in memory', async () => {
     const scheduler = new Scheduler()
     const disk = createMemoryDisk(64 * 1024 * KIB)
-    const harness = await Harness.open({ scheduler, disk }, [new Model(0, settings())])
+    const harness = await LogFixture.open({ scheduler, disk }, [new Model(0, settings())])
     for (let i = 0; i < 100; i++) harness.append(0, { size: 9_000 })
     await harness.settle()
     await harness.verify(0)
@@ -92,7 +92,7 @@ describe('LogStore', () => {
   })
 
   it('recovers appends of many partitions from the journal alone after a power cut', async () => {
-    const harness = await Harness.fresh({ settings: Array.from({ length: 20 }, () => ({})) })
+    const harness = await LogFixture.fresh({ settings: Array.from({ length: 20 }, () => ({})) })
     for (let i = 0; i < 200; i++) harness.append(i % 20, { size: 300 })
     await harness.settle()
     harness.disk.crash()
@@ -102,7 +102,7 @@ describe('LogStore', () => {
   })
 
   it('replays more partitions than the cache has chunks', async () => {
-    const harness = await Harness.fresh({
+    const harness = await LogFixture.fresh({
       settings: Array.from({ length: 150 }, () => ({})),
       options: { cacheBytes: 8 * 1024 * KIB },
     })
@@ -114,7 +114,7 @@ describe('LogStore', () => {
   })
 
   it('seals rolled segments and reads across them', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 5; i++) {
       for (let k = 0; k < 5; k++) harness.append(0, { size: 4_000 })
       harness.at(0).roll()
@@ -127,7 +127,7 @@ describe('LogStore', () => {
   })
 
   it('reads evicted data from files, within the read limits', async () => {
-    const harness = await Harness.fresh({ settings: [{ segmentBytes: 8 * 1024 * KIB }] })
+    const harness = await LogFixture.fresh({ settings: [{ segmentBytes: 8 * 1024 * KIB }] })
     for (let i = 0; i < 300; i++) {
       while (harness.store.pressed) await harness.scheduler.advance(1)
       harness.append(0, { size: 10_000 })
@@ -150,7 +150,7 @@ describe('LogStore', () => {
   })
 
   it('reads a batch that begins in the file and ends in the cache', async () => {
-    const harness = await Harness.fresh({ settings: [{ segmentBytes: 8 * 1024 * KIB }, {}] })
+    const harness = await LogFixture.fresh({ settings: [{ segmentBytes: 8 * 1024 * KIB }, {}] })
     for (let i = 0; i < 60; i++) {
       harness.append(0, { size: 9_001 })
       await harness.scheduler.advance(1)
@@ -166,7 +166,7 @@ describe('LogStore', () => {
   })
 
   it('keeps an acknowledged log start and drops the segments below it', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 12; i++) {
       harness.append(0, { size: 1_000 })
       if (i % 4 === 3) harness.at(0).roll()
@@ -181,7 +181,7 @@ describe('LogStore', () => {
   })
 
   it('never reuses an offset after all segments were dropped', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 3; i++) harness.append(0)
     await harness.settle()
     harness.at(0).roll()
@@ -194,7 +194,7 @@ describe('LogStore', () => {
   })
 
   it('concurrent deletions end at the highest start', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 9; i++) harness.append(0)
     await harness.settle()
     const log = harness.at(0)
@@ -205,7 +205,7 @@ describe('LogStore', () => {
   })
 
   it('scans a segment whose sidecar is invalid', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 5; i++) harness.append(0, { size: 2_000 })
     await harness.settle()
     await harness.close()
@@ -223,7 +223,7 @@ describe('LogStore', () => {
   })
 
   it('keeps working after removing a partition with appends in this turn', async () => {
-    const harness = await Harness.fresh({ settings: [{}, {}] })
+    const harness = await LogFixture.fresh({ settings: [{}, {}] })
     harness.append(0)
     harness.append(1)
     await harness.run(harness.store.remove(partition(0)))
@@ -238,7 +238,7 @@ describe('LogStore', () => {
 
   it('closes cleanly while partitions are removed, whichever comes first', async () => {
     for (let i = 0; i < 24; i++) {
-      const harness = await Harness.fresh({ settings: [{}, {}, {}] })
+      const harness = await LogFixture.fresh({ settings: [{}, {}, {}] })
       const { store, scheduler } = harness
       for (let n = 0; n < 30; n++) harness.append(n % 3, { size: 3_000 })
       await harness.settle()
@@ -257,7 +257,7 @@ describe('LogStore', () => {
   })
 
   it('removes a partition rolled in this turn before its memory is reused', async () => {
-    const harness = await Harness.fresh({ settings: [{}, { segmentBytes: 4096 * KIB }] })
+    const harness = await LogFixture.fresh({ settings: [{}, { segmentBytes: 4096 * KIB }] })
     harness.append(0, { size: 6_000 })
     harness.at(0).roll()
     const removing = harness.store.remove(partition(0))
@@ -274,7 +274,7 @@ describe('LogStore', () => {
   })
 
   it('removes a partition while it persists', async () => {
-    const harness = await Harness.fresh({ settings: [{}, {}] })
+    const harness = await LogFixture.fresh({ settings: [{}, {}] })
     for (let i = 0; i < 30; i++) harness.append(0, { size: 5_000 })
     const persisting = harness
       .at(0)
@@ -291,7 +291,7 @@ describe('LogStore', () => {
   })
 
   it('goes from memory to fsync without a gap in the journal', async () => {
-    const harness = await Harness.fresh({ settings: [{ ackAfter: 'memory' }] })
+    const harness = await LogFixture.fresh({ settings: [{ ackAfter: 'memory' }] })
     for (let i = 0; i < 10; i++) harness.append(0, { size: 3_000 })
     const model = harness.models[0]
     if (model === undefined) throw new Error('no model')
@@ -311,7 +311,7 @@ describe('LogStore', () => {
   })
 
   it('holds producers back on a full disk, serves reads, and recovers by itself', async () => {
-    const harness = await Harness.fresh({
+    const harness = await LogFixture.fresh({
       settings: [{ ackAfter: 'memory' }],
       options: { diskReserveBytes: 100 * KIB },
       disk: { capacityBytes: 900 * KIB },
@@ -343,7 +343,7 @@ describe('durable calls that fail', () => {
 
   it.each(cases)('no acknowledgement outlives a failing %s number %i', async (kind, nth) => {
     for (const fault of ['EIO', 'ENOSPC'] as const) {
-      const harness = await Harness.fresh({ settings: [{ segmentBytes: 30_000 }, {}] })
+      const harness = await LogFixture.fresh({ settings: [{ segmentBytes: 30_000 }, {}] })
       await harness.settle()
       harness.disk.faults.failNth(kind, nth, fault)
       for (let i = 0; i < 60; i++) {
@@ -360,7 +360,7 @@ describe('durable calls that fail', () => {
       const at = { scheduler: harness.scheduler, disk: image }
       harness.clock.kill()
       harness.disk.kill()
-      const again = await Harness.open(at, harness.models)
+      const again = await LogFixture.open(at, harness.models)
       for (const [i, end] of acked.entries()) {
         expect(again.at(i).nextOffset).toBeGreaterThanOrEqual(end)
         const model = harness.models[i] as Model
@@ -371,7 +371,7 @@ describe('durable calls that fail', () => {
   })
 
   it('a failed journal sync fails the store and is never retried', async () => {
-    const harness = await Harness.fresh()
+    const harness = await LogFixture.fresh()
     for (let i = 0; i < 4; i++) {
       harness.append(0)
       await harness.settle()

@@ -5,31 +5,31 @@ import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { FILE_HEADER_BYTES } from '../../src/log/journal/journal-format.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { Harness, TINY, partition } from './store-harness.ts'
+import { LogFixture, TINY, partition } from './store-harness.ts'
 
 const KIB = 1024
 const DIRECTORY = 'topics/00000000-0000-4000-8000-0000000000aa/0'
 const SEGMENT = `${DIRECTORY}/00000000000000000000.seg`
 const SIDE = `${DIRECTORY}/unapplied.wal`
 
-type SimHarness = Harness & { readonly disk: SimDisk }
+type SimFixture = LogFixture & { readonly disk: SimDisk }
 
 /** Restarts on the disk of `old`. Partition 0 is opened only if `opens` is set. */
 async function restart(
-  old: SimHarness,
+  old: SimFixture,
   options = { clean: false, opens: false },
-): Promise<SimHarness> {
+): Promise<SimFixture> {
   old.clock.kill()
   old.disk.kill()
   const left = options.opens ? [] : [0]
   const at = { scheduler: old.scheduler, disk: old.disk }
-  return (await Harness.open(at, old.models, TINY, options.clean, left)) as SimHarness
+  return (await LogFixture.open(at, old.models, TINY, options.clean, left)) as SimFixture
 }
 
 /** Two partitions with more data than the journal still holds. */
-async function populatedStore(): Promise<SimHarness> {
+async function populatedStore(): Promise<SimFixture> {
   const big = { segmentBytes: 4096 * KIB }
-  const harness = await Harness.fresh({ settings: [big, big] })
+  const harness = await LogFixture.fresh({ settings: [big, big] })
   for (let i = 0; i < 120; i++) {
     while (harness.store.pressed) await harness.scheduler.advance(1)
     harness.append(i % 2, { size: 6_000, producerId: 1 })
@@ -41,24 +41,24 @@ async function populatedStore(): Promise<SimHarness> {
 }
 
 /** Cuts the power. The sidecar is lost, so recovery scans the segment and finds any damage. */
-async function crash({ scheduler, clock, disk }: SimHarness): Promise<void> {
+async function crash({ scheduler, clock, disk }: SimFixture): Promise<void> {
   clock.kill()
   disk.crash()
   await scheduler.settle(disk.remove(SEGMENT.replace('.seg', '.tail')))
   await scheduler.settle(disk.syncDirectory(DIRECTORY))
 }
 
-const failsToOpen = async (harness: SimHarness): Promise<void> => {
+const failsToOpen = async (harness: SimFixture): Promise<void> => {
   const model = must(harness.models[0], 'model')
   const opening = harness.store.open(partition(0), model.settings)
   await expect(harness.run(opening)).rejects.toMatchObject({ kind: 'corrupt' })
 }
 
-const listed = (harness: SimHarness): Promise<readonly string[]> =>
+const listed = (harness: SimFixture): Promise<readonly string[]> =>
   harness.run(harness.disk.list(DIRECTORY))
 
 async function overwrite(
-  { scheduler, disk }: Pick<SimHarness, 'scheduler' | 'disk'>,
+  { scheduler, disk }: Pick<SimFixture, 'scheduler' | 'disk'>,
   path: string,
   bytes: Uint8Array,
 ): Promise<void> {
@@ -151,7 +151,7 @@ describe('a partition that is damaged when the store opens', () => {
         if (kind !== 'read' && ++seen === calls) throw broken
         return null
       })
-      const started = await Harness.open({ ...at, disk }, old.models, TINY, false, [0]).catch(
+      const started = await LogFixture.open({ ...at, disk }, old.models, TINY, false, [0]).catch(
         (error: unknown) => {
           expect(String(error)).toContain('cut')
           return null
@@ -162,7 +162,7 @@ describe('a partition that is damaged when the store opens', () => {
       for (const [i, image] of [...disk.crashImages(4)].entries()) {
         // Repaired before the next start, or while it runs.
         if (i % 2 === 0) await overwrite({ ...at, disk: image }, SEGMENT, intact)
-        const second = await Harness.open({ ...at, disk: image }, old.models, TINY, false, [0])
+        const second = await LogFixture.open({ ...at, disk: image }, old.models, TINY, false, [0])
         if (i % 2 === 1) await overwrite({ ...at, disk: image }, SEGMENT, intact)
         await second.log(must(old.models[0], 'model'))
         await second.verify(0)

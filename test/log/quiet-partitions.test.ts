@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
 import { SmallWrites } from '../../src/log/cache/small-writes.ts'
-import { Harness, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './store-harness.ts'
 
 test('a partition holds a page of the write cache after its first record', async () => {
   const count = 400
   const options = { ...TINY, cacheBytes: 4 * MiB }
   const overrides = Array.from({ length: count }, () => ({}))
-  const harness = await Harness.fresh({ settings: overrides, options })
+  const harness = await LogFixture.fresh({ settings: overrides, options })
   for (let index = 0; index < count; index++) harness.append(index, { size: 100 })
   expect(harness.store.arena.heldBytes).toBe(count * 4 * KiB)
   expect(harness.store.pressed).toBe(false)

@@ -9,7 +9,7 @@ import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
-import { Harness, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, Model, TINY, partition, settings } from './store-harness.ts'
 
 const LIVES = Number(process.env['STRATALOG_STOP_LIVES'] ?? 100)
 const FIRST = Number(process.env['STRATALOG_SEED'] ?? 1)
@@ -41,7 +41,7 @@ function raiseGuarantees(model: DurabilityModel): void {
 }
 
 /** Checks the open log against the guarantees, then adopts its state. */
-async function check(harness: Harness, model: DurabilityModel): Promise<void> {
+async function check(harness: LogFixture, model: DurabilityModel): Promise<void> {
   const log = harness.at(model.index)
   const end = log.nextOffset
   const name = `partition ${model.index} (${model.settings.ackAfter})`
@@ -68,7 +68,7 @@ async function run(
   const directory = await scheduler.settle(DataDirectory.open(disk, OWNER))
   const share = [0, 0.3, 1][prng.below(3)] ?? 1
   const left = models.filter(() => !prng.chance(share)).map(({ index }) => index)
-  const harness = await Harness.open(at, models, OPTIONS, directory.wasClean, left)
+  const harness = await LogFixture.open(at, models, OPTIONS, directory.wasClean, left)
   expect(harness.telemetry.events).not.toContain('error partition quarantined')
   // Startup has synced the data that was only in the page cache.
   for (const model of models) model.durable = model.kept
@@ -89,7 +89,7 @@ async function run(
   await end(harness, directory, { models, open, prng, disk })
 }
 
-async function act(harness: Harness, model: DurabilityModel, prng: Prng): Promise<void> {
+async function act(harness: LogFixture, model: DurabilityModel, prng: Prng): Promise<void> {
   const log = harness.at(model.index)
   const choice = prng.below(20)
   if (choice < 9) {
@@ -118,7 +118,7 @@ async function act(harness: Harness, model: DurabilityModel, prng: Prng): Promis
 }
 
 async function end(
-  harness: Harness,
+  harness: LogFixture,
   directory: DataDirectory,
   life: {
     readonly models: readonly DurabilityModel[]

@@ -9,30 +9,30 @@ import { SPARE_FILE_NAME } from '../../src/log/recycling/spare-segment.ts'
 import type { AckAfter } from '../../src/log/store/log-host.ts'
 import { HEADER_BYTES } from '../../src/record/header.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { Harness, TINY, partition } from './store-harness.ts'
+import { LogFixture, TINY, partition } from './store-harness.ts'
 
 const DIRECTORY = 'topics/00000000-0000-4000-8000-0000000000aa/0'
 const SEGMENT = `${DIRECTORY}/00000000000000000000.seg`
 const LARGE = 8 * KiB
 const OPTIONS = { ...TINY, largeCommitBytes: LARGE }
 
-type SimHarness = Harness & { readonly disk: SimDisk }
+type SimFixture = LogFixture & { readonly disk: SimDisk }
 
-const fresh = (...levels: AckAfter[]): Promise<SimHarness> =>
-  Harness.fresh({
+const fresh = (...levels: AckAfter[]): Promise<SimFixture> =>
+  LogFixture.fresh({
     settings: levels.map((ackAfter) => ({ ackAfter, segmentBytes: 16 * MiB })),
     options: OPTIONS,
   })
 
 /** Commits `count` batches to partition 0, one after the other, and small ones to the others. */
-async function commit(h: Harness, count: number, size: number): Promise<void> {
+async function commit(h: LogFixture, count: number, size: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     for (const { index } of h.models) h.append(index, { size: index === 0 ? size : 10 })
     while (h.models.some(({ acked, end }) => acked < end)) await h.scheduler.advance(0.5)
   }
 }
 
-async function busy(...levels: AckAfter[]): Promise<SimHarness> {
+async function busy(...levels: AckAfter[]): Promise<SimFixture> {
   const h = await fresh(...levels)
   await commit(h, 40, LARGE)
   expect(h.at(0).skipsJournal).toBe(true)
@@ -41,17 +41,17 @@ async function busy(...levels: AckAfter[]): Promise<SimHarness> {
 
 /** Ends the process, changes the segment, and recovers without opening partition 0. */
 async function restart(
-  { scheduler, clock, disk, models }: Pick<SimHarness, 'scheduler' | 'clock' | 'disk' | 'models'>,
+  { scheduler, clock, disk, models }: Pick<SimFixture, 'scheduler' | 'clock' | 'disk' | 'models'>,
   how: 'kill' | 'crash',
   harm?: (bytes: Uint8Array) => Uint8Array,
-): Promise<{ readonly h: Harness; readonly losses: StoreLoss[] }> {
+): Promise<{ readonly h: LogFixture; readonly losses: StoreLoss[] }> {
   clock.kill()
   disk[how]()
   if (harm !== undefined) disk.tamper(SEGMENT, harm(new Uint8Array(disk.peek(SEGMENT))))
   const losses: StoreLoss[] = []
   const onLoss = (loss: StoreLoss): Promise<boolean> => Promise.resolve(losses.push(loss) > 0)
   const at = { scheduler, disk, isSameBoot: how === 'kill', onLoss }
-  return { h: await Harness.open(at, models, OPTIONS, false, [0]), losses }
+  return { h: await LogFixture.open(at, models, OPTIONS, false, [0]), losses }
 }
 
 /** Flips a byte in the batch that is `back` batches before the end. */
@@ -170,7 +170,7 @@ describe('a log that returns to the journal', () => {
 describe('a recycled file', () => {
   const SPARE = `${DIRECTORY}/${SPARE_FILE_NAME}`
 
-  async function dropOldest(h: SimHarness): Promise<void> {
+  async function dropOldest(h: SimFixture): Promise<void> {
     h.at(0).roll()
     await commit(h, 2, LARGE)
     await h.settle()
@@ -178,7 +178,7 @@ describe('a recycled file', () => {
   }
 
   /** Returns a log whose active segment has two batches, in a file that had forty of that size. */
-  async function recycled(): Promise<SimHarness> {
+  async function recycled(): Promise<SimFixture> {
     const h = await busy('fsync')
     await dropOldest(h)
     h.at(0).roll()
@@ -286,8 +286,8 @@ describe('recovery', () => {
       if (disk.peek(SEGMENT).length < damaged.length) image ??= disk.copy()
       return null
     })
-    await Harness.open({ scheduler, disk, isSameBoot: true }, models, OPTIONS)
-    const h = await Harness.open({ scheduler, disk: must(image, 'image') }, models, OPTIONS)
+    await LogFixture.open({ scheduler, disk, isSameBoot: true }, models, OPTIONS)
+    const h = await LogFixture.open({ scheduler, disk: must(image, 'image') }, models, OPTIONS)
     expect([h.at(0).nextOffset, h.at(0).syncedEnd]).toEqual([39, 40])
   })
 
@@ -295,10 +295,10 @@ describe('recovery', () => {
     const { h } = await restart(await busy('fsync', 'fsync'), 'kill', flip(3))
     h.append(1)
     await h.close()
-    const { scheduler, disk, models } = h as SimHarness
+    const { scheduler, disk, models } = h as SimFixture
     disk.tamper(`${DIRECTORY}/${QUARANTINE_FILE_NAME}`, null)
     disk.tamper(SEGMENT, flip(30)(new Uint8Array(disk.peek(SEGMENT))))
-    await (await Harness.open({ scheduler, disk }, models, OPTIONS, true, [0])).verify(1)
+    await (await LogFixture.open({ scheduler, disk }, models, OPTIONS, true, [0])).verify(1)
   })
 
   it('reports that it cannot prove a damaged end after a power cut', async () => {

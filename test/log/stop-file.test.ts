@@ -8,9 +8,9 @@ import { DataDirectory } from '../../src/broker/data-directory.ts'
 import { STOP_FILE_PATH } from '../../src/log/journal/stop-file.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
-import { Harness, MODES, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from './store-harness.ts'
 
-type SimHarness = Harness & { readonly disk: SimDisk }
+type SimFixture = LogFixture & { readonly disk: SimDisk }
 
 const COUNT = 300
 /** The journal is large enough that no checkpoint creates segment files. */
@@ -21,15 +21,15 @@ const OPTIONS = {
 }
 
 /** A store with many partitions, each of which has been appended to a few times. */
-async function populatedStore(ackAfter: (typeof MODES)[number] = 'fsync'): Promise<SimHarness> {
+async function populatedStore(ackAfter: (typeof MODES)[number] = 'fsync'): Promise<SimFixture> {
   const one = { ackAfter, flushMs: 60_000 }
   const overrides = Array.from({ length: COUNT }, () => one)
-  const harness = await Harness.fresh({ settings: overrides, options: OPTIONS })
+  const harness = await LogFixture.fresh({ settings: overrides, options: OPTIONS })
   await write(harness, [...harness.models.keys()])
   return harness
 }
 
-async function write(harness: Harness, partitions: readonly number[]): Promise<void> {
+async function write(harness: LogFixture, partitions: readonly number[]): Promise<void> {
   for (let round = 0; round < 3; round++) {
     for (const index of partitions) harness.append(index, { size: 50 + index, producerId: index })
     await harness.settle()
@@ -38,22 +38,22 @@ async function write(harness: Harness, partitions: readonly number[]): Promise<v
 
 /** Restarts on the same disk. Partitions in `left` stay closed. */
 async function restart(
-  old: SimHarness,
+  old: SimFixture,
   how: { readonly clean: boolean; readonly left?: readonly number[] },
-): Promise<SimHarness> {
+): Promise<SimFixture> {
   old.clock.kill()
   old.disk.kill()
   const at = { scheduler: old.scheduler, disk: old.disk }
-  return (await Harness.open(at, old.models, OPTIONS, how.clean, how.left)) as SimHarness
+  return (await LogFixture.open(at, old.models, OPTIONS, how.clean, how.left)) as SimFixture
 }
 
-const stopFileOf = async (harness: SimHarness): Promise<boolean> =>
+const stopFileOf = async (harness: SimFixture): Promise<boolean> =>
   (await harness.run(harness.disk.list('journal'))).includes('stop.wal')
 
 const odd = Array.from({ length: COUNT / 2 }, (_, i) => 2 * i + 1)
 const even = odd.map((index) => index - 1)
 
-async function verifyAll(harness: SimHarness): Promise<void> {
+async function verifyAll(harness: SimFixture): Promise<void> {
   for (const model of harness.models) {
     expect(harness.at(model.index).state.producers.has(model.index)).toBe(true)
     await harness.verify(model.index)
@@ -64,12 +64,12 @@ test('A frame that is read again from the stop file is verified again', async ()
   const journal = { ...OPTIONS.journal, fileBytes: 32 * MiB }
   const options = { ...OPTIONS, cacheBytes: 64 * MiB, journal, stopFileThreshold: 1 }
   const overrides = Array.from({ length: 45 }, () => ({ segmentBytes: MiB }))
-  const old = await Harness.fresh({ settings: overrides, options })
+  const old = await LogFixture.fresh({ settings: overrides, options })
   for (const { index } of old.models) old.append(index, { size: 400 * KiB, count: 1 })
   await old.settle()
   await old.close()
   const at = { scheduler: old.scheduler, disk: old.disk }
-  const again = await Harness.open(at, old.models, options, true, [...old.models.keys()])
+  const again = await LogFixture.open(at, old.models, options, true, [...old.models.keys()])
   old.disk.rot(STOP_FILE_PATH, old.disk.peek(STOP_FILE_PATH).length - 100)
   const last = must(old.models.at(-1), 'A model')
   await expect(again.log(last)).rejects.toThrow('stop.wal')
@@ -147,22 +147,22 @@ describe('The stop file', () => {
   /** Every stop writes the file. */
   const EACH = { ...TINY, stopFileThreshold: 0 }
 
-  const fresh = (): Promise<SimHarness> => Harness.fresh({ settings: [{}, {}], options: EACH })
+  const fresh = (): Promise<SimFixture> => LogFixture.fresh({ settings: [{}, {}], options: EACH })
 
   /** Restarts on the same disk. With `left`, P stays closed unless it has journal frames. */
   async function start(
-    old: SimHarness,
+    old: SimFixture,
     how: 'clean' | 'killed',
     left?: 'left',
-  ): Promise<SimHarness> {
+  ): Promise<SimFixture> {
     old.clock.kill()
     old.disk.kill()
     const at = { scheduler: old.scheduler, disk: old.disk }
     const closed = left === undefined ? [] : [P]
-    return (await Harness.open(at, old.models, EACH, how === 'clean', closed)) as SimHarness
+    return (await LogFixture.open(at, old.models, EACH, how === 'clean', closed)) as SimFixture
   }
 
-  async function append(harness: Harness, index: number, count = 3): Promise<void> {
+  async function append(harness: LogFixture, index: number, count = 3): Promise<void> {
     for (let i = 0; i < count; i++) {
       harness.append(index, { size: 1000 })
       if (i % 8 === 7) await harness.settle()
@@ -171,7 +171,7 @@ describe('The stop file', () => {
   }
 
   /** Makes P durable in its segment and recycles the journal files with its frames. */
-  async function checkpoint(harness: SimHarness): Promise<void> {
+  async function checkpoint(harness: SimFixture): Promise<void> {
     await harness.run(harness.at(P).persist())
     await append(harness, 1, 400)
   }
@@ -197,7 +197,7 @@ describe('The stop file', () => {
     const models = [new Model(P, settings()), new Model(1, settings())]
     const owner = { nodeId: 1, clusterId: null, newClusterId: () => 'AAAAAAAAAAAAAAAAAAAAAA' }
     const begun = await scheduler.settle(DataDirectory.open(disk, owner))
-    const first = await Harness.open(at, models, EACH, begun.wasClean)
+    const first = await LogFixture.open(at, models, EACH, begun.wasClean)
     await append(first, P)
     await first.close()
     expect(disk.has(STOP_FILE_PATH)).toBe(true)
@@ -208,7 +208,7 @@ describe('The stop file', () => {
 
     await scheduler.settle(disk.remove(STOP_FILE_PATH))
     const older = await scheduler.settle(DataDirectory.open(disk, owner))
-    const second = await Harness.open(at, models, TINY, older.wasClean)
+    const second = await LogFixture.open(at, models, TINY, older.wasClean)
     await append(second, P)
     await second.close()
     await scheduler.settle(older.close(true))
@@ -217,7 +217,7 @@ describe('The stop file', () => {
     await scheduler.settle(file.close())
 
     const directory = await scheduler.settle(DataDirectory.open(disk, owner))
-    const third = await Harness.open(at, models, EACH, directory.wasClean)
+    const third = await LogFixture.open(at, models, EACH, directory.wasClean)
     await third.verify(P)
   })
 

@@ -17,7 +17,7 @@ import type { SimDiskOptions } from '../sim/disk.ts'
 import { simCrypto } from '../sim/crypto.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { crypto as real, joined, makeBatch } from './batches.ts'
-import { encrypted, encryptsHarnesses } from './encrypted/support.ts'
+import { encrypted, encryptsFixtures } from './encrypted/support.ts'
 
 const KIB = 1024
 
@@ -120,7 +120,7 @@ function entropyOf(scheduler: Scheduler): Prng {
 }
 
 /** A store, its disk and its clock. */
-export class Harness {
+export class LogFixture {
   readonly scheduler: Scheduler
   readonly clock: SimClock
   readonly disk: Disk
@@ -155,12 +155,12 @@ export class Harness {
     options: LogStoreOptions = TINY,
     clean = false,
     left: readonly number[] = [],
-  ): Promise<Harness> {
+  ): Promise<LogFixture> {
     const { scheduler, disk, ...run } = at
     const clock = new SimClock(scheduler)
     const telemetry = new SimTelemetry()
     const failures: Error[] = []
-    const view = encryptsHarnesses() ? encrypted(disk, entropyOf(scheduler)) : disk
+    const view = encryptsFixtures() ? encrypted(disk, entropyOf(scheduler)) : disk
     const opening = LogStore.open(
       { disk: view, clock, crypto: simCrypto(entropyOf(at.scheduler), real), telemetry },
       options,
@@ -174,7 +174,7 @@ export class Harness {
       (error) => failures.push(error),
     )
     const store = await scheduler.settle(opening)
-    const harness = new Harness({ scheduler, clock, disk, models, store, telemetry, failures })
+    const harness = new LogFixture({ scheduler, clock, disk, models, store, telemetry, failures })
     for (const model of models) if (!left.includes(model.index)) await harness.log(model)
     return harness
   }
@@ -187,15 +187,15 @@ export class Harness {
       readonly disk?: SimDiskOptions
       readonly seed?: number
     } = {},
-  ): Promise<Harness & { readonly disk: SimDisk }> {
+  ): Promise<LogFixture & { readonly disk: SimDisk }> {
     const scheduler = new Scheduler()
     const disk = new SimDisk(scheduler, new Prng(shape.seed ?? 1), shape.disk ?? {})
     const models = (shape.settings ?? [{}]).map(
       (logSettings, i) => new Model(i, settings(logSettings)),
     )
     const options = { ...TINY, ...shape.options }
-    const harness = await Harness.open({ scheduler, disk }, models, options)
-    return harness as Harness & { readonly disk: SimDisk }
+    const harness = await LogFixture.open({ scheduler, disk }, models, options)
+    return harness as LogFixture & { readonly disk: SimDisk }
   }
 
   /** Runs virtual time until `promise` settles. */

@@ -11,12 +11,12 @@ import { Kube, secretData, secretText, type Settings } from '../../infra/operato
 import { resourcesPass } from '../../infra/operator/resources/reconcile.ts'
 import type { Reported } from '../../infra/operator/status.ts'
 import { Client } from '../../src/manage/client/client.ts'
-import { APP, BROKERS, GATEWAY, PATIENT, Site } from '../cli/security/ca/site.ts'
+import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from '../cli/security/ca/site.ts'
 import { MemoryApi } from './memory-api.ts'
 
 vi.mock('../../infra/operator/cluster/decide.ts')
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 })
-const site = new Site()
+const site = new CaFixture()
 const { stage } = site
 const api = new MemoryApi()
 const kube = new Kube(api, 'own')

@@ -6,9 +6,9 @@ import type { Reported } from '../../infra/operator/status.ts'
 import { DRIVERS } from '../../src/manage/apply/drivers/all.ts'
 import { resource, rule } from '../cli/apply/samples.ts'
 import { api, create, DELETES, demandLead, inCluster, kube, named } from './namespace/rig.ts'
-import { pass, POLICY, settled, stage, useRig } from './namespace/rig.ts'
+import { pass, POLICY, settled, stage, useFixture } from './namespace/rig.ts'
 
-useRig()
+useFixture()
 
 test.each(
   Object.entries({

@@ -16,7 +16,7 @@ interface Machine {
   registration: { isDraining: boolean } | null
 }
 
-class World {
+class Model {
   readonly spec = { count: 3, template: 0, featureLevel: 1 }
   readonly machines: Machine[] = IDS.map((id) => ({
     id,
@@ -218,7 +218,7 @@ class World {
 }
 
 function simulate(seed: number): void {
-  const world = new World(seed)
+  const world = new Model(seed)
   for (let tick = 0; tick < TICKS; tick++) {
     world.disturb()
     world.advance()

@@ -6,7 +6,7 @@ import { OperatingError } from '../../src/base/errors.ts'
 import { Handshake, hmacSha256 } from '../../src/peer/handshake.ts'
 import type { PeerNetworkOptions } from '../../src/peer/link-set.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import { Recorder, Rig, addressOf } from './rig.ts'
+import { Recorder, Fixture, addressOf } from './rig.ts'
 
 test.each([0, 16, 64, 65])('hmacSha256() matches OpenSSL for a key of %i bytes', (length) => {
   const [key, message] = [new Uint8Array(length).fill(3), new Uint8Array(100).fill(4)]
@@ -22,7 +22,7 @@ test.each<[string, Partial<PeerNetworkOptions>, string, string]>([
   ['no common version', { versions: { min: 8, max: 9 } }, 'refused', 'upgrade the older'],
   ['an unexpected id', { selfId: 3 }, 'retry', 'dialed broker 2 but reached broker 3'],
 ])('A peer with %s is rejected, and each side logs it once', async (_, options, kind, text) => {
-  const rig = new Rig()
+  const rig = new Fixture()
   const [one, two] = [await rig.start(1), await rig.start(2, options)]
   const message: unknown = expect.stringContaining(text)
   const recorder = new Recorder()
@@ -34,7 +34,7 @@ test.each<[string, Partial<PeerNetworkOptions>, string, string]>([
 })
 
 test('Peers use their highest common version until their clusters turn out to differ', async () => {
-  const rig = new Rig()
+  const rig = new Fixture()
   let clusterId: string | null = null
   const one = await rig.start(1, { versions: { min: 0, max: 3 }, clusterId: () => clusterId })
   const two = await rig.start(2, { versions: { min: 2, max: 5 } })
@@ -49,7 +49,7 @@ test('Peers use their highest common version until their clusters turn out to di
 })
 
 test('A clock that is hours off causes only a warning', async () => {
-  const rig = new Rig()
+  const rig = new Fixture()
   const [one, two] = [await rig.start(1), await rig.start(2)]
   two.clock.jumpWall(3 * 3_600_000)
   expect(await rig.call(one, 2)).toHaveProperty('bytes')
@@ -63,13 +63,13 @@ test.each([
   ],
   ['ETIMEDOUT', () => new Promise<never>(() => undefined)],
 ])('A call fails within a second with "%s"', async (text, connect) => {
-  const rig = new Rig()
+  const rig = new Fixture()
   const one = await rig.start(1, { network: { ...rig.network.host('b1'), connect } })
   expect(String(await rig.call(one, 2))).toContain(text)
   expect(rig.scheduler.nowMs).toBeLessThan(1010)
 })
 
-async function stranger(rig: Rig) {
+async function stranger(rig: Fixture) {
   const seen = { bytes: 0, isClosed: false }
   const connecting = rig.network.host('x').connect(addressOf(2), () => ({
     onBytes: (view) => void (seen.bytes += view.length),
@@ -84,7 +84,7 @@ test.each([
   ['a long frame', Uint8Array.of(0, 0, 4, 1)],
   ['a Kafka request', Uint8Array.of(0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0, 0)],
 ])('A stranger that sends %s is closed without a response', async (_, bytes) => {
-  const rig = new Rig()
+  const rig = new Fixture()
   const two = await rig.start(2)
   const { seen, connection } = await stranger(rig)
   connection.write([bytes])
@@ -94,7 +94,7 @@ test.each([
 })
 
 test('Strangers are bounded in number and time, and do not lock out a peer', async () => {
-  const rig = new Rig()
+  const rig = new Fixture()
   const [one] = [await rig.start(1), await rig.start(2)]
   const crowd: Awaited<ReturnType<typeof stranger>>[] = []
   for (let n = 0; n < 300; n++) crowd.push(await stranger(rig))

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest'
 import { equalBytes } from '../../src/base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { failureOf } from '../../src/peer/calls.ts'
-import { ECHO, OTHER, Recorder, Rig, addressOf } from './rig.ts'
+import { ECHO, OTHER, Recorder, Fixture, addressOf } from './rig.ts'
 
 async function linked() {
-  const rig = new Rig()
+  const rig = new Fixture()
   const [one, two] = [await rig.start(1), await rig.start(2)]
   const [near, far] = [new Recorder(), new Recorder()]
   const down: number[] = []
@@ -136,7 +136,7 @@ test('call() recognizes the refusal of a released broker, unless a handler passe
 })
 
 test('call() runs its own handler without the network', async () => {
-  const { peers } = await new Rig().start(1)
+  const { peers } = await new Fixture().start(1)
   const request = { bytes: Uint8Array.of(7) }
   expect(await peers.call(ECHO, 1, request, { deadlineMs: -1 })).toBe(request)
   await expect(peers.call(OTHER, 1, request)).rejects.toMatchObject({ failure: 'unserved' })

@@ -61,7 +61,7 @@ export class Recorder {
 }
 
 /** A simulated network and its time. */
-export class Rig {
+export class Fixture {
   readonly scheduler: Scheduler = new Scheduler()
   readonly prng: Prng = new Prng(1)
   readonly network: SimNetwork = new SimNetwork(this.scheduler, this.prng)

@@ -8,14 +8,14 @@ import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
 import { successorOf, warningsAtStart } from '../../src/process/runtime/control/succession.ts'
 import { runCli } from '../cli/harness.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Stage, countsUpTo, isCommit, type Options } from './stage.ts'
+import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })
 afterAll(() => broker.close())
 
 const drain = (app: Processor) => app.step({ budgetMs: 60_000 })
-const cli = ({ url, name }: Stage, command: string) =>
+const cli = ({ url, name }: Fixture, command: string) =>
   runCli(['processor', command, name, '--url', url])
 
 describe('successorOf()', () => {
@@ -81,7 +81,7 @@ describe('successorOf()', () => {
 
 describe('a changed program', () => {
   test('finds no record under way after a step whose budget has ended', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a').then(() => drain(stage.counter()))
     await stage.words(...Array.from({ length: 5000 }, (_, at) => `word ${at % 50}`))
     expect(await stage.counter().step({ budgetMs: 1 })).toMatchObject({ done: false })
@@ -90,7 +90,7 @@ describe('a changed program', () => {
   })
 
   test('finishes the records of a killed one only if it says that it can', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a', 'a')
     const dying: Options['fetch'] = async (url, init) => {
       if (
@@ -109,7 +109,7 @@ describe('a changed program', () => {
   })
 
   test('gives a new join all rows, and an old one none twice', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const table = `${stage.name}-rows`
     await stage.log.produce(table, [{ key: 'k', value: 7 }])
     const release = async (...joins: string[]): Promise<void> => {
@@ -129,7 +129,7 @@ describe('a changed program', () => {
   })
 
   test('meets no record that waits for the time of a joined stream', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const visits = `${stage.name}-visits`
     for (const topic of [visits, stage.input])
       await stage.log.produce(
@@ -153,7 +153,7 @@ describe('a changed program', () => {
   })
 
   test('hears which steps keep rows that the functions of another have made', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.produce(stage.input, [{ key: 'k', value: 1 }])
     const release = async (version: string): Promise<string[]> => {
       const app = stage.app({ version })
@@ -180,7 +180,7 @@ describe('a changed program', () => {
     ['worker', 2],
     ['step', 2],
   ])('follows a %s with a slow call after %i states and a backlog', async (kind, states) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, { partitions: 4 })
     await stage.words(...Array<string>(8000).fill('1'))
     const calls: number[] = []
@@ -207,7 +207,7 @@ describe('a changed program', () => {
   })
 
   test('gives a new window its own time', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const release = async (hasOwnTime: boolean) => {
       const app = stage.app()
       const window = { type: 'tumbling', sizeMs: 10 } as const
@@ -226,11 +226,11 @@ describe('a changed program', () => {
 })
 
 describe('an operator', () => {
-  const skipped = (stage: Stage): Promise<string[]> =>
+  const skipped = (stage: Fixture): Promise<string[]> =>
     stage.lines(1, `${stage.name}.processor.skipped`)
 
   test.each(['throws', 'is too large'])('gets past a record that %s, and keeps it', async (how) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a', 'bad', 'a')
     const app = stage.app()
     app
@@ -252,7 +252,7 @@ describe('an operator', () => {
   })
 
   test('skips a record in each step at which it fails, and only its failing part', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const rows = [{ city: 'Oslo', n: 1 }, { city: 'Rome' }, { city: 'Rome', n: 2 }]
     await stage.log.produce(
       stage.input,
@@ -279,7 +279,7 @@ describe('an operator', () => {
   })
 
   test('skips only the one result that fails among those with the same key and time', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('[1,2,3]')
     const app = stage.app({ tasks: 1 })
     app
@@ -293,7 +293,7 @@ describe('an operator', () => {
   })
 
   test('can skip a call that hangs in a step, and slow calls fit the budget', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('0', ...Array<string>(100).fill('400'))
     const app = stage.app({ tasks: 1 })
     const call = ({ value }: { value: number }) =>
@@ -305,7 +305,7 @@ describe('an operator', () => {
   })
 
   test('hears of a table that was made anew, and of tables that match nothing', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const fill = (topic: string) =>
       stage.log.produce(
         topic,
@@ -325,7 +325,7 @@ describe('an operator', () => {
   })
 
   test('needs no command for lookups that are too large only together', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words(...Array<string>(60).fill('1'))
     const app = stage.app({ tasks: 1 })
     app
@@ -336,7 +336,7 @@ describe('an operator', () => {
   })
 
   test('needs no command for a record that is too large if there are dead letters', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('20', '1', '30')
     const app = stage.app({ deadLetters: `${stage.name}-dead` })
     app
@@ -349,7 +349,7 @@ describe('an operator', () => {
   })
 
   test('hears of an effect that hangs and of a time that stands still', async () => {
-    const [stage, still] = [new Stage(broker), new Stage(broker)]
+    const [stage, still] = [new Fixture(broker), new Fixture(broker)]
     await stage.words('hang', 'next')
     const done: string[] = []
     const app = stage.app({ leaseMs: 2000 })
@@ -376,7 +376,7 @@ describe('an operator', () => {
   })
 
   test('hears of late records, and of a join that finds no rows', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.produce(`${stage.name}-rows`, [{ key: 'other', value: 1 }])
     await stage.log.produce(
       stage.input,
@@ -396,7 +396,7 @@ describe('an operator', () => {
 })
 
 describe('time', () => {
-  const counter = (stage: Stage, options: Options): Processor => {
+  const counter = (stage: Fixture, options: Options): Processor => {
     const app = stage.app(options)
     const window = { type: 'tumbling', sizeMs: 10, emit: 'final' } as const
     app
@@ -406,14 +406,14 @@ describe('time', () => {
       .to(stage.output)
     return app
   }
-  const events = (stage: Stage, partition: number, ...times: number[]) =>
+  const events = (stage: Fixture, partition: number, ...times: number[]) =>
     stage.log.produce(
       stage.input,
       times.map((value) => ({ key: 'k', partition, value })),
     )
 
   test('waits for a producer that is less than idleMs behind, after a quiet time too', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, { partitions: 2 })
     for (const partition of [0, 1]) await events(stage, partition, 1, 11)
     stage.start(counter(stage, { idleMs: 3000 }))
@@ -425,7 +425,7 @@ describe('time', () => {
   })
 
   test('passes a partition that has only timestamps from the future', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, { partitions: 2 })
     await events(stage, 0, 1, 11)
     stage.start(counter(stage, { idleMs: 2000 }))
@@ -437,7 +437,7 @@ describe('time', () => {
   })
 
   test("does not follow another step's input", async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const other = `${stage.name}-other`
     await stage.log.produce(
       other,
@@ -455,7 +455,7 @@ describe('time', () => {
   })
 
   test('lets a step rest until a window is due', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input)
     const step = async (): Promise<number | null> =>
       (await drain(counter(stage, { idleMs: 0, delayMsMax: 60_000 }))).wakeInMs
@@ -466,7 +466,7 @@ describe('time', () => {
 })
 
 test('a step rests once its timer is cleared', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   await stage.log.produce(
     stage.input,
     [1, 0].map((value) => ({ key: 'k', value })),
@@ -481,7 +481,7 @@ test('a step rests once its timer is cleared', async () => {
 })
 
 test('encoded keys join plain ones, and leave in the partition of their encoding', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   const rows = `${stage.name}-rows`
   const subjects = [rows, stage.output].flatMap((topic) => [`${topic}-key`, `${topic}-value`])
   for (const subject of subjects) {
@@ -510,7 +510,7 @@ test('encoded keys join plain ones, and leave in the partition of their encoding
 })
 
 test('a worker makes its state directory again', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   let fails = false
   const flaky: Options['fetch'] = (url, init) =>
     isCommit(url) && fails && !(fails = false) ? Promise.reject(new Error('no')) : fetch(url, init)

@@ -11,7 +11,7 @@ import { loadMutant } from '../mutants/load.ts'
 import { COMMIT_MUTANTS, MODEL_MUTANTS } from '../mutants/process.ts'
 import { suiteFolder } from '../support/scratch.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Stage, countsUpTo, isCommit } from './stage.ts'
+import { SMALL, Fixture, countsUpTo, isCommit } from './stage.ts'
 import type { Library, Options } from './stage.ts'
 import type * as tasks from './tasks.ts'
 
@@ -26,15 +26,15 @@ afterAll(async () => {
 const onDisk = (dataDir: string, settings = {}) =>
   startBroker({ dataDir, kafka: ANY_PORT, http: ANY_PORT, settings: { ...SMALL, ...settings } })
 
-const hasResults = (stage: Stage, url: string, { body }: RequestInit): boolean =>
+const hasResults = (stage: Fixture, url: string, { body }: RequestInit): boolean =>
   isCommit(url) && Buffer.from(body as Uint8Array).includes(stage.output)
 
 /** Sends each request to the stage's present broker, as a changed DNS name would. */
-const following = (stage: Stage) => (url: string, init: RequestInit) =>
+const following = (stage: Fixture) => (url: string, init: RequestInit) =>
   fetch(url.replace(new URL(url).origin, stage.url), init)
 
 /** Returns the counts of `a` once a later word has been counted. */
-async function countsOfA(stage: Stage): Promise<string[]> {
+async function countsOfA(stage: Fixture): Promise<string[]> {
   await stage.words('end')
   await eventually(async () => expect(await stage.lines()).toContain('end 1'))
   return (await stage.lines()).filter((line) => line.startsWith('a '))
@@ -42,7 +42,7 @@ async function countsOfA(stage: Stage): Promise<string[]> {
 
 /** A worker pauses in a timer's commit, which moves no offset. It wakes after its successor. */
 async function pause(library?: Library): Promise<boolean> {
-  const stage = new Stage(shared, library)
+  const stage = new Fixture(shared, library)
   const alarms = (options: Options) => {
     const app = stage.app({ tasks: 1, ...options })
     app
@@ -80,7 +80,7 @@ async function pause(library?: Library): Promise<boolean> {
 
 /** Commits lose their request, lose their response, or arrive after the task has started again. */
 async function doubt(library?: Library): Promise<boolean> {
-  const stage = new Stage(shared, library)
+  const stage = new Fixture(shared, library)
   const faults: string[] = []
   let delayed: (() => Promise<Response>) | null = null
   let hasOvertaken = false
@@ -109,7 +109,7 @@ async function doubt(library?: Library): Promise<boolean> {
 async function rewind(library?: Library): Promise<boolean> {
   const folder = mkdtempSync(join(root, 'rewind'))
   let broker = await onDisk(join(folder, 'data'))
-  const stage = new Stage(broker, library)
+  const stage = new Fixture(broker, library)
   const count = async (words: string[], options?: Options): Promise<void> => {
     const app = stage.start(stage.counter({ tasks: 1, ...options }))
     for (const word of words) {
@@ -140,7 +140,7 @@ async function rewind(library?: Library): Promise<boolean> {
 
 /** The input gains a partition, whose first record is older than the next one of the others. */
 async function growth(library?: Library): Promise<boolean> {
-  const stage = new Stage(shared, library)
+  const stage = new Fixture(shared, library)
   const write = (partition: number, ...times: number[]) =>
     stage.log.produce(
       stage.input,
@@ -185,7 +185,7 @@ test.each(MODEL_MUTANTS)('the model notices if %s', async (_, mutant) => {
 test('a diskless input gets archived state and results, like a tiered one', async () => {
   const broker = await onDisk(join(root, 'diskless'))
   onTestFinished(() => broker.close())
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   await stage.log.createTopic(stage.input, { settings: { 'storage.mode': 'bucket' } })
   await stage.words('a')
   await stage.counter({ tasks: 1 }).step({ budgetMs: 120_000 })
@@ -206,7 +206,7 @@ test('a running worker follows a restore that takes its last commits away', asyn
     'tier.upload.max.lag.ms': '1000',
   }
   let broker = await onDisk(join(root, 'lost'), settings)
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   const restore = (...flags: string[]) =>
     runCli(['tier', 'restore', '--store', store, '--data-dir', join(root, 'new'), ...flags], {
       services,
@@ -245,7 +245,7 @@ test('a running worker follows a restore that takes its last commits away', asyn
 test("a running worker follows a link's failover that takes its last commits away", async () => {
   const [source, target] = [await onDisk(join(root, 'east')), await onDisk(join(root, 'west'))]
   onTestFinished(() => Promise.all([source.close(), target.close()]).then(() => undefined))
-  const stage = new Stage(source)
+  const stage = new Fixture(source)
   const url = `http://127.0.0.1:${target.http.port}`
   const link = async (...words: string[]): Promise<void> => {
     const flags = ['--bootstrap', `127.0.0.1:${target.kafka.port}`]
@@ -274,7 +274,7 @@ test("a running worker follows a link's failover that takes its last commits awa
 test('a worker warns of its own topics if its input is archived only later', async () => {
   const broker = await onDisk(join(root, 'tiered-later'))
   onTestFinished(() => broker.close())
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   await stage.words('a')
   await stage.counter().step({ budgetMs: 60_000 })
   expect(stage.warnings).toEqual([])

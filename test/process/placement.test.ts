@@ -5,7 +5,7 @@ import { startBroker } from '../../src/main.ts'
 import type { Processor, Stream } from '../../src/process/process.ts'
 import { runCli } from '../cli/harness.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Stage } from './stage.ts'
+import { SMALL, Fixture } from './stage.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })
@@ -16,25 +16,25 @@ const WARNING = expect.stringMatching(/table\(p\d+-in\) can lie in two partition
 
 const drain = (app: Processor) => app.step({ budgetMs: 60_000 })
 
-async function stageOf(partitions: number): Promise<Stage> {
-  const stage = new Stage(broker)
+async function stageOf(partitions: number): Promise<Fixture> {
+  const stage = new Fixture(broker)
   await stage.log.createTopic(stage.input, { partitions })
   return stage
 }
 
-async function grow({ input, log }: Stage): Promise<void> {
+async function grow({ input, log }: Fixture): Promise<void> {
   const flags = ['--partitions', '5', '--bootstrap', `127.0.0.1:${broker.kafka.port}`]
   expect(await runCli(['topic', 'alter', input, ...flags])).toMatchObject({ code: 0 })
   await eventually(() => log.read(input, 4))
 }
 
-function copier(stage: Stage, format: 'text' | 'registry' = 'text'): Processor {
+function copier(stage: Fixture, format: 'text' | 'registry' = 'text'): Processor {
   const app = stage.app()
   app.table(stage.input, { format }).to(stage.output)
   return app
 }
 
-test.each<[string, (rows: Stream<unknown>, app: Processor, stage: Stage) => unknown]>([
+test.each<[string, (rows: Stream<unknown>, app: Processor, stage: Fixture) => unknown]>([
   ['an output', (rows, _, { name }) => rows.toTable(`${name}-copy`)],
   ['a regrouped total', (rows) => rows.groupBy(() => 'all').count('n')],
   ['joinRows', (rows) => rows.joinRows('j', rows)],

@@ -10,7 +10,7 @@ import { runCli } from '../cli/harness.ts'
 import { loadMutant } from '../mutants/load.ts'
 import { RELEASE_MUTANTS } from '../mutants/process.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Stage, type Library, type Options } from './stage.ts'
+import { SMALL, Fixture, type Library, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })
@@ -22,7 +22,7 @@ const WINDOW_MS = 50
 const LEASE_MS = 1500
 
 /** Each release shifts its values by its own amount, so a record that meets two is wrong. */
-function build(stage: Stage, release: number, options: Options): Processor {
+function build(stage: Fixture, release: number, options: Options): Processor {
   const { name, input } = stage
   const retired = ['audit', 'shop', 'sizes']
   const app = stage.app({ version: `${release}`, retired, tasks: 3, leaseMs: LEASE_MS, ...options })
@@ -53,7 +53,7 @@ function build(stage: Stage, release: number, options: Options): Processor {
 }
 
 /** Two workers of a release. A kill cuts them off from the broker. */
-function deploy(stage: Stage, release: number, prng: Prng) {
+function deploy(stage: Fixture, release: number, prng: Prng) {
   let isKilled = false
   const send: Options['fetch'] = async (url, init) => {
     const isSlow = url.includes('-shops/partitions/0/records') || url.includes('shuffle/part')
@@ -81,7 +81,7 @@ function deploy(stage: Stage, release: number, prng: Prng) {
   return { release, errors, stop, started }
 }
 
-async function tableOf({ log, name }: Stage, table: string): Promise<Record<string, unknown>> {
+async function tableOf({ log, name }: Fixture, table: string): Promise<Record<string, unknown>> {
   const rows: Record<string, unknown> = {}
   for await (const { key, value } of log.table(`${name}-${table}`).scan()) rows[String(key)] = value
   return rows
@@ -94,7 +94,7 @@ function totals<T>(all: T[], keyOf: (one: T) => unknown, add = (_: T) => 1): obj
 
 async function run(seed: number, library?: Library): Promise<void> {
   const prng = new Prng(seed)
-  const stage = new Stage(broker, library)
+  const stage = new Fixture(broker, library)
   const { log, name, input } = stage
   const forever = { 'retention.ms': '-1' }
   await log.createTopic(input, { partitions: 2, settings: forever })

@@ -12,7 +12,7 @@ import { runCli } from '../cli/harness.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { testFolder } from '../support/scratch.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Stage } from './stage.ts'
+import { SMALL, Fixture } from './stage.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const TIERED = { settings: { 'remote.storage.enable': 'true' } }
@@ -44,7 +44,7 @@ test(
     onTestFinished(async () => {
       await broker.close()
     })
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, TIERED)
     await stage.words(...WORDS)
     const first = stage.start(stage.counter())

@@ -2,12 +2,12 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { processor } from '../../src/process/process.ts'
 import { Operation, PatternType, ResourceType } from '../../src/security/acl/acl.ts'
-import { ADMIN, openStage, passwordOf, statusOf } from '../edge/secured/stage.ts'
+import { ADMIN, openFixture, passwordOf, statusOf } from '../edge/secured/stage.ts'
 
 const { READ, WRITE, CREATE, DESCRIBE_CONFIGS } = Operation
 
 test('a processor asks for its rights one by one', { timeout: 180_000 }, async () => {
-  const stage = await openStage({ users: ['app'] })
+  const stage = await openFixture({ users: ['app'] })
   onTestFinished(() => stage.close())
   await statusOf(stage.builtIn(ADMIN, 'POST /v1/topics/in/records', { key: 'k' }))
   const step = (password = passwordOf('app')) => {

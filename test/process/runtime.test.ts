@@ -10,7 +10,7 @@ import { runCli } from '../cli/harness.ts'
 import { eventually } from '../support/wait.ts'
 import { randomCase } from './programs.ts'
 import { rowsOf } from './rows.ts'
-import { SMALL, Stage, countsUpTo, isCommit, type Options } from './stage.ts'
+import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './stage.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })
@@ -20,7 +20,7 @@ afterAll(() => broker.close())
 const drain = (app: Processor) => app.step({ budgetMs: 120_000 })
 const SEEDS = Number(process.env['PROCESS_BROKER_SEEDS'] ?? 2)
 
-function windows(stage: Stage, options?: Options): Processor {
+function windows(stage: Fixture, options?: Options): Processor {
   const app = stage.app(options)
   app
     .from(stage.input)
@@ -30,7 +30,7 @@ function windows(stage: Stage, options?: Options): Processor {
   return app
 }
 
-const events = (stage: Stage, partition: number, ...times: number[]) =>
+const events = (stage: Fixture, partition: number, ...times: number[]) =>
   stage.log.produce(
     stage.input,
     times.map((timestamp) => ({ key: 'k', partition, timestamp })),
@@ -54,7 +54,7 @@ async function deleteRecords(topic: string): Promise<void> {
 test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
   'random program %i agrees with the model',
   async (seed) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const app = stage.app({ delayMsMax: 0, cacheBytes: 4000, tasks: 3 })
     const { inputs, expected, tables } = randomCase(app, new Prng(seed), stage.name)
     for (const [topic, lists] of inputs) {
@@ -82,7 +82,7 @@ test.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
 
 describe('workers', () => {
   test('share the tasks, and a clean stop hands over long before the lease ends', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     const [first] = [0, 1].map(() => stage.start(stage.counter({ leaseMs: 3_600_000 })))
     await eventually(async () => {
@@ -95,7 +95,7 @@ describe('workers', () => {
   })
 
   test('wait for a missing input, which fails a step', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const text = /Step from\(p\d+-in\) finds no such topic: create it/
     await expect(drain(stage.counter())).rejects.toThrow(text)
     stage.start(stage.counter())
@@ -105,7 +105,7 @@ describe('workers', () => {
   })
 
   test('go on while another program waits under their name', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     stage.start(stage.counter())
     await stage.lines(1)
@@ -120,7 +120,7 @@ describe('workers', () => {
 
 describe('time', () => {
   test('passes an idle partition, and survives a restart', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, { partitions: 3 })
     await events(stage, 0, 1, 2, 15)
     const first = stage.start(windows(stage))
@@ -131,7 +131,7 @@ describe('time', () => {
   })
 
   test('waits for a partition with unfetched records, however silent it is', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input, { partitions: 2 })
     await events(stage, 0, 1, 50)
     await events(stage, 1, 2, 3)
@@ -144,7 +144,7 @@ describe('time', () => {
   })
 
   test('a join waits for its table, whatever the partitions and partitioners', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const table = `${stage.name}-table`
     const keys = ['a', 'b', 'c', 'd', 'e', 'f']
     for (const [topic, partitions] of [
@@ -171,7 +171,7 @@ describe('time', () => {
   })
 
   test('more windows than a commit holds close at once', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.produce(
       stage.input,
       [1, 2, 3, 10].map((timestamp) => ({ value: 0, timestamp })),
@@ -196,7 +196,7 @@ describe('time', () => {
 
 describe('state', () => {
   test('survives new steps, new partitions, a new input topic and a damaged file', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     const first = stage.start(stage.counter())
     await stage.lines(1)
@@ -220,7 +220,7 @@ describe('state', () => {
   })
 
   test('is not reinterpreted, dropped or lost in silence', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     await drain(stage.counter())
     const other = stage.app()
@@ -234,7 +234,7 @@ describe('state', () => {
   })
 
   test('survives a stop during its restore', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     await drain(stage.counter())
     const stopping: Processor = stage.counter({
@@ -250,7 +250,7 @@ describe('state', () => {
   })
 
   test('is not read whole by a step, which makes progress with any budget', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words(...Array.from({ length: 10_000 }, (_, at) => `word ${at}`))
     const { read, done, wakeInMs } = await stage.counter().step({ budgetMs: 1 })
     expect([read > 0, done, wakeInMs]).toEqual([true, false, 0])
@@ -269,7 +269,7 @@ describe('state', () => {
   })
 
   test('holds values near the limit', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const app = stage.app({ tasks: 1 })
     const add = (total: string): string => (total ? `${total}!` : 'x'.repeat(990_000))
     app
@@ -288,7 +288,7 @@ describe('state', () => {
 
 describe('formats', () => {
   test('compressed and binary records pass unchanged, and aborted ones not at all', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.log.createTopic(stage.input)
     const producer = kafka.producer({
       transactionalId: stage.name,
@@ -316,7 +316,7 @@ describe('formats', () => {
   })
 
   test('registered schemas decode and encode, and a misfit becomes a dead letter', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const schema = JSON.stringify({
       type: 'record',
       name: 'N',
@@ -354,7 +354,7 @@ describe('formats', () => {
   })
 
   test("a misfit does not displace a table's value of the same commit", async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await fetch(`${stage.url}/subjects/${stage.output}-value/versions`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
@@ -375,7 +375,7 @@ describe('a record that throws', () => {
   test.each(['run', 'step'])(
     'stops %s right before it, until it may be a dead letter',
     async (mode) => {
-      const stage = new Stage(broker)
+      const stage = new Fixture(broker)
       await stage.words('1', '2', 'poison')
       const sums = (options?: Options): Processor => {
         const app = stage.app(options)
@@ -403,7 +403,7 @@ describe('a record that throws', () => {
   )
 
   test('in an asynchronous effect is not committed', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('1', '2')
     const app = stage.app()
     app.from(stage.input).forEach(async ({ value }) => {
@@ -418,7 +418,7 @@ describe('a record that throws', () => {
     [20, 6e5, /from\(.*8 MiB.*last in to\(/],
     [8, 6e5, null],
   ])('for %i results of %i bytes: %s', async (count, bytes, text) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     const app = stage.app({ tasks: 1 })
     app
@@ -431,7 +431,7 @@ describe('a record that throws', () => {
 })
 
 test('deleted inputs and deleted messages are not skipped in silence', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   const admin = kafka.admin()
   await stage.words('a')
   await drain(stage.counter({ tasks: 1 }))
@@ -466,7 +466,7 @@ test('deleted inputs and deleted messages are not skipped in silence', async () 
 
 describe('an interruption', () => {
   test('loses no records of a partition that was empty before', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     const { input: topic } = stage
     await stage.log.createTopic(topic)
     await drain(stage.counter({ tasks: 1 }))
@@ -479,7 +479,7 @@ describe('an interruption', () => {
     ['read', '-in/partitions/', []],
     ['commit', '/v1/transactions', ['old 1']],
   ])('before the first %s may hide a new input', async (_, path, earlier) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('old')
     const replaced = Promise.withResolvers<void>()
     const pausing = pausingAt(path, async () => {
@@ -506,7 +506,7 @@ describe('an interruption', () => {
   })
 
   test.each(['-in/partitions/', '/offsets'])('at %s may hide a new input', async (path) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('old')
     await drain(stage.counter({ tasks: 1 }))
     const fetch = pausingAt(path, async () => {
@@ -518,7 +518,7 @@ describe('an interruption', () => {
   })
 
   test('is no failure if the successor has read the deleted records', async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     await drain(stage.counter({ tasks: 1 }))
     const fetch = pausingAt('-in/partitions/', async () => {
@@ -533,7 +533,7 @@ describe('an interruption', () => {
   })
 
   test("of a conflict's body is no failure", async () => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     const refusals = [new Response('{"type":', { status: 409 })]
     const cutting: Options['fetch'] = async (url, init) =>
@@ -545,7 +545,7 @@ describe('an interruption', () => {
     [429, '-in/partitions/'],
     [503, 'state-0/partitions/'],
   ])('by a %i at %s does not start the task again', async (status, path) => {
-    const stage = new Stage(broker)
+    const stage = new Fixture(broker)
     await stage.words('a')
     const refusals = [new Response(null, { status })]
     const refusing: Options['fetch'] = async (url, init) =>
@@ -557,7 +557,7 @@ describe('an interruption', () => {
 })
 
 test('first records in several tasks move the time, except one that is years ahead', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   await stage.log.createTopic(stage.input, { partitions: 3 })
   await events(stage, 0, Date.now())
   stage.start(windows(stage, { tasks: 3 }))
@@ -571,7 +571,7 @@ test('first records in several tasks move the time, except one that is years ahe
 })
 
 test('a quota that outlasts the leases moves no task, and starts none again', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   const table = stage.log.table<{ worker: string; phase: string }>(`${stage.name}.processor`)
   const tasks = () => Promise.all([0, 1].map(async (at) => (await table.get(`task/${at}`))?.value))
   let phase: 'before' | 'throttled' | 'first back' | 'after' = 'before'
@@ -606,7 +606,7 @@ test('a quota that outlasts the leases moves no task, and starts none again', as
 })
 
 test('the commands list, describe, reset and delete', async () => {
-  const stage = new Stage(broker)
+  const stage = new Fixture(broker)
   const { name } = stage
   const cli = (...words: string[]) => runCli(['processor', ...words, '--url', stage.url])
   await stage.words('a')

@@ -25,7 +25,7 @@ export const isCommit = (url: string): boolean => url.endsWith('/v1/transactions
 
 let serial = 0
 
-export class Stage {
+export class Fixture {
   readonly name = `p${++serial}`
   readonly input = `${this.name}-in`
   readonly output = `${this.name}-out`

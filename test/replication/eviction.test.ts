@@ -7,7 +7,7 @@ import * as header from '../../src/record/header.ts'
 import type { PartitionView } from '../../src/replication/read/partition-view.ts'
 import { joined } from '../log/batches.ts'
 import { build, plainRecords, RULES } from '../record/support.ts'
-import { Bed, endBeds } from '../tier/bed.ts'
+import { TierFixture, endBeds } from '../tier/bed.ts'
 import { soleLeader } from './support.ts'
 
 afterEach(endBeds)
@@ -23,9 +23,9 @@ const evict: Removal = (log) => log.dropArchivedBelow(offset(2))
 const expire: Removal = (log) => log.dropSegmentsBelow(offset(2))
 
 /** Returns a leader's view of an archived log. Its cache is empty, so reads go to the disk. */
-async function archivedView(): Promise<{ bed: Bed; view: PartitionView }> {
+async function archivedView(): Promise<{ bed: TierFixture; view: PartitionView }> {
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }
-  const first = await Bed.fresh()
+  const first = await TierFixture.fresh()
   const writer = soleLeader(first.harness.store, first.harness.at(0), rules)
   for (const timestampMs of TIMES) {
     writer.append(build(plainRecords(1).map((record) => ({ ...record, timestampMs }))), 9)

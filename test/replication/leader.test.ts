@@ -4,11 +4,11 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
 import { soleLeader } from './support.ts'
-import { Harness } from '../log/store-harness.ts'
+import { LogFixture } from '../log/store-harness.ts'
 import { RULES, build, plainRecords } from '../record/support.ts'
 
 test('Leader.delayed() fails unwritten appends and recognizes their retries', async () => {
-  const harness = await Harness.fresh()
+  const harness = await LogFixture.fresh()
   const log = harness.at(0)
   const { store } = harness
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }
@@ -57,7 +57,7 @@ test('Leader.delayed() fails unwritten appends and recognizes their retries', as
 })
 
 test('Leader.deleteRecords() fails if the log closes before the change is durable', async () => {
-  const harness = await Harness.fresh()
+  const harness = await LogFixture.fresh()
   const log = harness.at(0)
   const { store } = harness
   const rules = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15 }

@@ -14,7 +14,7 @@ import { until } from '../support/wait.ts'
 import { SimClient } from './client.ts'
 import { KAFKA_PORT } from './kafka-connection.ts'
 import { hostOf, Machine } from './machine.ts'
-import type { LogLine, World } from './machine.ts'
+import type { LogLine, Surroundings } from './machine.ts'
 
 type SettingValues = Readonly<Record<string, string>>
 
@@ -76,7 +76,7 @@ export const formatLine = ({ atMs, host, level, event, fields }: LogLine): strin
   JSON.stringify(fields, (_, value: unknown) => (value instanceof Error ? value.stack : value))
 
 /** The machines of a simulation and everything between them. */
-export class SimCluster implements World {
+export class SimCluster implements Surroundings {
   readonly options: SimClusterOptions
   readonly scheduler: Scheduler
   /** The clock of clients, which has no faults. */

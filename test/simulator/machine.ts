@@ -15,7 +15,7 @@ import { Settings } from '../../src/config/settings.ts'
 import { memoryFiles } from '../../src/platform/tables/sqlite.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { kindOf } from '../../src/tier/kinds.ts'
-import { diskEncryption, encryptsHarnesses } from '../log/encrypted/support.ts'
+import { diskEncryption, encryptsFixtures } from '../log/encrypted/support.ts'
 import { SimClock } from '../sim/clock.ts'
 import type { Scheduler, SimClockOptions } from '../sim/clock.ts'
 import { SIM_HASHING, simCrypto } from '../sim/crypto.ts'
@@ -40,7 +40,7 @@ export interface LogLine {
 }
 
 /** The parts of a simulation that all machines share. */
-export interface World {
+export interface Surroundings {
   readonly scheduler: Scheduler
   readonly prng: Prng
   readonly network: SimNetwork
@@ -104,11 +104,11 @@ export class Machine {
   extend: Parameters<typeof Broker.open>[2]
   /** The error that ended the last process, if any. */
   failure: Error | null = null
-  readonly #world: World
+  readonly #world: Surroundings
   #process: Process | null = null
   #boots = 0
 
-  constructor(world: World, id: number, settings: Record<string, string>, host: string) {
+  constructor(world: Surroundings, id: number, settings: Record<string, string>, host: string) {
     this.#world = world
     this.id = id
     this.host = host
@@ -255,7 +255,7 @@ export class Machine {
     }))
     return {
       disk: this.#guard(process, this.disk),
-      ...(encryptsHarnesses() && { diskEncryption: diskEncryption(this.#world.prng, telemetry) }),
+      ...(encryptsFixtures() && { diskEncryption: diskEncryption(this.#world.prng, telemetry) }),
       network: this.#guard(process, this.#world.network.host(this.host)),
       tlsNetwork: () => {
         throw new Error('The simulated network has no TLS')

@@ -2,11 +2,11 @@
 // broker adapter or a Workers adapter.
 import { openObjectStore } from '../../adapters/object-store/open.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import type { StoreRig } from '../contract/object-store.ts'
+import type { StoreFixture } from '../contract/object-store.ts'
 import { startTamperer, type Tamperer } from './tamper.ts'
 import { startStoreServer, type StoreServer, type StoreServerName } from './server.ts'
 
-const VERSITY: Omit<StoreRig, 'open' | 'close'> = {
+const VERSITY: Omit<StoreFixture, 'open' | 'close'> = {
   joinsConditionally: true,
   tokensAlwaysChange: false,
   signed: 'checked',
@@ -14,7 +14,7 @@ const VERSITY: Omit<StoreRig, 'open' | 'close'> = {
 }
 
 /** The expected behaviour of each server. */
-const KNOWN: Readonly<Record<StoreServerName, Omit<StoreRig, 'open' | 'close'>>> = {
+const KNOWN: Readonly<Record<StoreServerName, Omit<StoreFixture, 'open' | 'close'>>> = {
   azurite: { joinsConditionally: true, tokensAlwaysChange: true, signed: 'checked' },
   'fake-s3': { joinsConditionally: true, tokensAlwaysChange: false, signed: 'checked' },
   'fake-gcs-server': {
@@ -40,10 +40,10 @@ export type OpenStore = (
 ) => Promise<ObjectStore>
 
 /** Starts a server and returns a rig with a unique key prefix. */
-export async function serverRig(
+export async function serverFixture(
   name: StoreServerName,
   open: OpenStore = openObjectStore,
-): Promise<StoreRig> {
+): Promise<StoreFixture> {
   return rigOn(name, await startStoreServer(name), open)
 }
 
@@ -52,7 +52,7 @@ export function rigOn(
   name: StoreServerName,
   server: StoreServer,
   open: OpenStore = openObjectStore,
-): StoreRig {
+): StoreFixture {
   const { url, environment, wrongEnvironment } = server
   const below = url.replace('?', `/in/${crypto.randomUUID()}?`)
   let tamperer: Tamperer | null = null

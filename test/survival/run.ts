@@ -9,7 +9,7 @@ import { loadMutant } from '../mutants/load.ts'
 import { SURVIVAL_MUTANTS } from '../mutants/survival.ts'
 import { lossesOf } from './losses.ts'
 import { ON_PROCESSES } from './processes/events.ts'
-import { ProcessSite } from './processes/site.ts'
+import { ProcessFixture } from './processes/site.ts'
 import './simulated/preload.ts'
 import { SIMULATED } from './simulated/events.ts'
 import { CASES } from './simulated/cases.ts'
@@ -19,7 +19,7 @@ import { newRows } from './services/all.ts'
 
 async function onProcesses(name: string): Promise<string[]> {
   const event = must(ON_PROCESSES[name], 'The event exists')
-  const site = new ProcessSite()
+  const site = new ProcessFixture()
   try {
     event.prepare?.(site)
     const access = await site.open()

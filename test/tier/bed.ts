@@ -13,7 +13,7 @@ import { PartMemory } from '../../src/tier/upload/part-memory.ts'
 import { preclaimedStore } from '../../src/tier/tier-store.ts'
 import type { Uploaded } from '../../src/tier/upload/uploader.ts'
 import { crypto, joined, makeBatch, makeMarker, type BatchShape } from '../log/batches.ts'
-import { Harness, type Model, TINY, partition, settings } from '../log/store-harness.ts'
+import { LogFixture, type Model, TINY, partition, settings } from '../log/store-harness.ts'
 import { SimBucket, type SimBucketOptions } from '../sim/object-store.ts'
 import { AllCache } from './read/archive.ts'
 import { SpoiledMemory, seeded, uncounted } from './support.ts'
@@ -28,7 +28,7 @@ export const archived = (change: Partial<LogSettings> = {}): LogSettings =>
 export const GRACE_MS = 1_000
 
 /** Options of the fixture. */
-export interface BedOptions {
+export interface FixtureOptions {
   /** Store names. Defaults to one store named `main`. */
   readonly stores?: readonly string[]
   readonly settings?: Partial<LogSettings>
@@ -37,7 +37,7 @@ export interface BedOptions {
   readonly bucket?: SimBucketOptions
 }
 
-const beds: Bed[] = []
+const beds: TierFixture[] = []
 
 /** Stops all fixtures of the current test. */
 export function endBeds(): void {
@@ -45,15 +45,15 @@ export function endBeds(): void {
 }
 
 /** A log, its buckets, and the archive that its leader keeps. */
-export class Bed {
-  readonly harness: Harness
+export class TierFixture {
+  readonly harness: LogFixture
   readonly buckets: ReadonlyMap<string, SimBucket>
   tier: PartitionTier
   /** Number of restarts. */
   readonly #starts: number
 
   private constructor(
-    logHarness: Harness,
+    logHarness: LogFixture,
     buckets: ReadonlyMap<string, SimBucket>,
     tier: PartitionTier,
     starts: number,
@@ -65,8 +65,8 @@ export class Bed {
     beds.push(this)
   }
 
-  static async fresh(options: BedOptions = {}): Promise<Bed> {
-    const made = await Harness.fresh({ settings: [archived(options.settings)] })
+  static async fresh(options: FixtureOptions = {}): Promise<TierFixture> {
+    const made = await LogFixture.fresh({ settings: [archived(options.settings)] })
     made.startEpoch(0)
     const names = options.stores ?? ['main']
     const buckets = new Map(
@@ -76,17 +76,22 @@ export class Bed {
         return [name, new SimBucket(made.scheduler, prng, { ...options.bucket, traits })] as const
       }),
     )
-    return new Bed(made, buckets, await openTier(made, buckets, 1, 0), 0)
+    return new TierFixture(made, buckets, await openTier(made, buckets, 1, 0), 0)
   }
 
   /** Restarts cleanly in `epoch`, without contacting the stores. */
-  async restarted(epoch = 1): Promise<Bed> {
+  async restarted(epoch = 1): Promise<TierFixture> {
     const { scheduler, disk, models } = this.harness
     await this.harness.close()
     this.harness.clock.kill()
     const starts = this.#starts + 1
-    const next = await Harness.open({ scheduler, disk }, models, TINY, true)
-    return new Bed(next, this.buckets, await openTier(next, this.buckets, epoch, starts), starts)
+    const next = await LogFixture.open({ scheduler, disk }, models, TINY, true)
+    return new TierFixture(
+      next,
+      this.buckets,
+      await openTier(next, this.buckets, epoch, starts),
+      starts,
+    )
   }
 
   /** Reopens the archive without contacting the stores. */
@@ -207,7 +212,7 @@ export class Bed {
 }
 
 async function openTier(
-  at: Harness,
+  at: LogFixture,
   buckets: ReadonlyMap<string, SimBucket>,
   epoch: number,
   starts: number,

@@ -9,13 +9,13 @@ import { saveLocalManifest } from '../../src/tier/bucket/local-manifest.ts'
 import { parseKey } from '../../src/tier/keys.ts'
 import { crypto, MemoryFile } from '../log/batches.ts'
 import { build, plainRecords, tools } from '../record/support.ts'
-import { Bed, endBeds, GRACE_MS } from './bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from './bed.ts'
 
 afterEach(endBeds)
 
 describe('PartitionTier', () => {
   it('archives sealed segments below the limit, readable from the bucket alone', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.step(24)
     expect(bed.tier.archivedEnd).toBe(24)
@@ -34,7 +34,7 @@ describe('PartitionTier', () => {
   })
 
   it('reports no archived end until the store confirms it', async () => {
-    let bed = await Bed.fresh()
+    let bed = await TierFixture.fresh()
     expect([bed.tier.archivedEnd, bed.tier.manifest]).toEqual([null, null])
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
@@ -51,7 +51,7 @@ describe('PartitionTier', () => {
   })
 
   it('continues after another leader and commits a partly failed step', async () => {
-    let bed = await Bed.fresh()
+    let bed = await TierFixture.fresh()
     for (let i = 0; i < 8; i++) await bed.segment()
     bed.bucket().faults.failNth('put', 1, 'before', '/seg/00000000000000000018-')
     expect(await bed.step().catch(asError)).toMatchObject({ kind: 'retry' })
@@ -64,7 +64,7 @@ describe('PartitionTier', () => {
   })
 
   it('reports no error if a segment is deleted between the plan and its upload', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     const { disk } = bed.harness
     const log = bed.harness.at(0)
@@ -80,7 +80,7 @@ describe('PartitionTier', () => {
   })
 
   it('stops archiving at a damaged segment', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     const segment = bed.harness.at(0).segments[1]
     const file = await bed.run(bed.harness.disk.open(segment?.path ?? '', { mode: 'write' }))
@@ -93,7 +93,7 @@ describe('PartitionTier', () => {
   })
 
   it('reads back uploads that the store did not verify', async () => {
-    const bed = await Bed.fresh({ bucket: { checked: false } })
+    const bed = await TierFixture.fresh({ bucket: { checked: false } })
     await bed.segment()
     bed.bucket().faults.failNth('get', 1, 'flip', '/seg/')
     expect(await bed.step().catch(asError)).toMatchObject({ kind: 'retry' })
@@ -103,7 +103,7 @@ describe('PartitionTier', () => {
   })
 
   it('finds archived transactions whose abort marker is only local', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const open = { attributes: 0x10, producerEpoch: 0, sequence: 0, count: 2, size: 300 }
     const first = bed.append({ ...open, producerId: 7 })
     await bed.roll()
@@ -127,7 +127,7 @@ describe('PartitionTier', () => {
   })
 
   it('combines archived and local epochs', async () => {
-    let bed = await Bed.fresh()
+    let bed = await TierFixture.fresh()
     await bed.segment()
     bed.harness.startEpoch(0)
     await bed.segment(1)
@@ -155,7 +155,7 @@ describe('PartitionTier', () => {
   })
 
   it('reloads a cached manifest that ends before the local log', async () => {
-    let bed = await Bed.fresh()
+    let bed = await TierFixture.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
     const old = must(bed.tier.manifest, 'a manifest')
@@ -171,7 +171,7 @@ describe('PartitionTier', () => {
     bed = await bed.restarted(2)
     // The cached manifest is not synced, so a power cut can leave an old version.
     await bed.run(saveLocalManifest({ disk: bed.harness.disk, crypto }, old))
-    const forget = async (): Promise<Bed['tier']> => {
+    const forget = async (): Promise<TierFixture['tier']> => {
       await bed.reopen(2)
       expect(bed.tier.manifest?.entries.length).toBe(3)
       return bed.tier
@@ -187,7 +187,7 @@ describe('PartitionTier', () => {
   })
 
   it('archives while deletes fail', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 10; i++) await bed.segment(1)
     await bed.step()
     await bed.run(bed.harness.at(0).advanceLogStart(offset(2)))
@@ -203,7 +203,7 @@ describe('PartitionTier', () => {
   })
 
   it('deletes segments that expire during an upload', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     await bed.segment()

@@ -6,27 +6,27 @@ import { Reader } from '../../src/base/reader.ts'
 import { offset } from '../../src/base/units.ts'
 import { UNLIMITED_PRODUCERS, decodeProducers } from '../../src/log/state/producer-snapshot.ts'
 import { headKey } from '../../src/tier/keys.ts'
-import { Bed, GRACE_MS, endBeds } from './bed.ts'
+import { TierFixture, GRACE_MS, endBeds } from './bed.ts'
 
 afterEach(endBeds)
 
 /** Three sealed segments of six offsets each, archived below `limit`. */
-async function archivedTo(limit: number): Promise<Bed> {
-  const bed = await Bed.fresh()
+async function archivedTo(limit: number): Promise<TierFixture> {
+  const bed = await TierFixture.fresh()
   for (let i = 0; i < 3; i++) await bed.segment()
   await bed.step(limit)
   return bed
 }
 
 /** Empties the log, as a new replica does that begins at the archive's end. */
-async function resetTo(bed: Bed, base: number): Promise<void> {
+async function resetTo(bed: TierFixture, base: number): Promise<void> {
   const log = bed.harness.at(0)
   const lineage = log.state.lineage.entries()
   await bed.run(log.reset({ logStart: offset(0), base: offset(base), lineage, producers: null }))
 }
 
 /** A leader trims one segment and is replaced. Its successor then trims another. */
-async function withLeftover(): Promise<Bed> {
+async function withLeftover(): Promise<TierFixture> {
   const bed = await archivedTo(18)
   await bed.run(bed.harness.at(0).advanceLogStart(offset(6)))
   await bed.step()
@@ -35,7 +35,7 @@ async function withLeftover(): Promise<Bed> {
   return bed
 }
 
-const basesIn = (bed: Bed): number[] =>
+const basesIn = (bed: TierFixture): number[] =>
   bed
     .bucket()
     .keys()
@@ -79,7 +79,7 @@ it('leaves the segments beyond the head, which a recovery may need', async () =>
 it.each(['lost', 'rolled back'])(
   'keeps the only copy of records if the head is %s',
   async (how) => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const [store, key] = [bed.bucket().connect(), headKey(bed.tier.owner)]
     for (let i = 0; i < 3; i++) await bed.segment()
     // Without a cleanup this disk caches no head, like that of a follower.
@@ -103,7 +103,7 @@ it.each(['lost', 'rolled back'])(
 )
 
 it('keeps a merged segment if the head is rolled back to its deleted parts', async () => {
-  const bed = await Bed.fresh()
+  const bed = await TierFixture.fresh()
   const [store, key] = [bed.bucket().connect(), headKey(bed.tier.owner)]
   for (let i = 0; i < 8; i++) await bed.segment()
   await bed.step()
@@ -195,7 +195,7 @@ it('uploads nothing while the archive is ahead of the high watermark', async () 
 })
 
 it('finds a primary in another store without a local manifest', async () => {
-  const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+  const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
   await bed.segment()
   await bed.run(bed.tier.step(offset(6)))
   bed.configure({ stores: ['cold'] })
@@ -203,7 +203,7 @@ it('finds a primary in another store without a local manifest', async () => {
 })
 
 it('loadEnd() fences, and returns the producers at the end of the archive', async () => {
-  const bed = await Bed.fresh()
+  const bed = await TierFixture.fresh()
   expect(await bed.run(bed.tier.loadEnd())).toBeNull()
   bed.harness.append(0, { size: 500, count: 2, producerId: 7 })
   await bed.roll()

@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import type { TierTask, PartitionTier } from '../../src/tier/partition-tier.ts'
 import { Tier, type TieredPartition } from '../../src/tier/tier.ts'
-import { Harness } from '../log/store-harness.ts'
+import { LogFixture } from '../log/store-harness.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
 import { archived } from './bed.ts'
@@ -14,7 +14,7 @@ const CHECK_MS = 100
 const PARTITIONS = 5
 
 it('merges every partition in turn without blocking other stores', async () => {
-  const harness = await Harness.fresh({ settings: [archived()] })
+  const harness = await LogFixture.fresh({ settings: [archived()] })
   const { scheduler, clock, disk } = harness
   const bucketOf = (url: string): SimBucket =>
     new SimBucket(scheduler, new Prng(1), { traits: { url } })

@@ -3,12 +3,12 @@ import { Miniflare } from 'miniflare'
 import { expect, it } from 'vitest'
 import { openWebBlocks } from '../../../adapters/cache/web-blocks.ts'
 import { SHARED_BLOCK_BYTES_MAX } from '../../../src/ports/shared-cache.ts'
-import { keptBlocksContract, type KeptBlocksRig } from '../../contract/kept-blocks.ts'
+import { keptBlocksContract, type KeptBlocksFixture } from '../../contract/kept-blocks.ts'
 import { bundle } from '../../../infra/release/bundle.ts'
 
 const code = bundle('test/adapters/cache/web-blocks-worker.ts')
 
-keptBlocksContract('The Cache API in workerd', async (): Promise<KeptBlocksRig> => {
+keptBlocksContract('The Cache API in workerd', async (): Promise<KeptBlocksFixture> => {
   const script = (await code).code
   const worker = new Miniflare({ modules: true, compatibilityDate: '2026-06-01', script })
   const urlOf = (key: string): string => `http://worker/${encodeURIComponent(key)}`

@@ -18,11 +18,11 @@ const CALLS_AT_ONCE = 8
 const IDLE_MS = 10_000
 
 /** The cluster under test, and the source of its links. */
-interface Site {
+interface Fixture {
   readonly port: number
   readonly sourcePort: number
   readonly http: (method: string, path: string, body?: unknown) => Promise<unknown>
-  readonly sourceHttp: Site['http']
+  readonly sourceHttp: Fixture['http']
 }
 
 interface Kind {
@@ -30,14 +30,14 @@ interface Kind {
   /** The usual number of calls of `add`, and how many things each makes. */
   readonly usual: number
   readonly each?: number
-  prepare?(site: Site): Promise<unknown>
+  prepare?(site: Fixture): Promise<unknown>
   /** Makes a thing, and uses it once. */
-  add(site: Site, n: number): Promise<unknown>
+  add(site: Fixture, n: number): Promise<unknown>
   /** Resolves once the thing serves. */
-  use(site: Site, n: number): Promise<unknown>
+  use(site: Fixture, n: number): Promise<unknown>
 }
 
-const httpOf = ({ httpPort }: OurTarget): Site['http'] => {
+const httpOf = ({ httpPort }: OurTarget): Fixture['http'] => {
   const transport = new Transport({ url: `http://127.0.0.1:${httpPort}` })
   const headers = { 'content-type': 'application/json' }
   return (method, path, body) =>
@@ -48,11 +48,11 @@ const httpOf = ({ httpPort }: OurTarget): Site['http'] => {
     })
 }
 
-const writeTopic = ({ port }: Site, n: number): Promise<void> =>
+const writeTopic = ({ port }: Fixture, n: number): Promise<void> =>
   withClient(port, (client) => writeToAll(client, `t-${n}`, 50))
 
 /** A link serves once it has a cut of the last seconds. */
-const awaitCut = ({ port }: Site, n: number): Promise<void> =>
+const awaitCut = ({ port }: Fixture, n: number): Promise<void> =>
   withClient(port, (client) =>
     awaitSuccess('a cut', async () => {
       const [link] = await requestLinks(client, { action: 'status', name: `l-${n}` })
@@ -129,7 +129,7 @@ async function measure(bench: Bench, kind: Kind, steps: number) {
   const usual = Math.ceil(kind.usual / (bench.plan.isQuick ? 20 : 1))
   const source = await startOurs({ parent: bench.plan.parent })
   const first = await startOurCluster(bench)
-  const siteOf = ([broker]: readonly OurTarget[]): Site => ({
+  const siteOf = ([broker]: readonly OurTarget[]): Fixture => ({
     port: must(broker, 'broker').port,
     http: httpOf(must(broker, 'broker')),
     sourcePort: source.port,

@@ -12,7 +12,7 @@ import { createAssigned, deleteTopic, withClient } from '../cluster/admin.ts'
 import { IDS, spreadLayout } from '../cluster/clusters.ts'
 import { openLoadClient } from '../load/client.ts'
 import { cpuSeconds, peakResidentMib, sweep } from '../process.ts'
-import { startSite } from './site.ts'
+import { startFixture } from './site.ts'
 
 const BUCKET = { 'storage.mode': 'bucket' }
 const VALUE = 'x'.repeat(16 * 1024 - 72)
@@ -21,7 +21,7 @@ const MOVED_BYTES = Number(process.env['MOVED_GB'] ?? 10) * 1e9
 /** The rate of each producer in `latency`. */
 const BATCHES_PER_SECOND = Number(process.env['RATE'] ?? 240)
 const load = await openLoadClient()
-const site = await startSite()
+const site = await startFixture()
 const portOf = (id: number): number => must(site.brokers[id - 1], 'A broker').port
 const connect = (id: number): Promise<Client> =>
   Client.connect({ host: '127.0.0.1', port: portOf(id) })

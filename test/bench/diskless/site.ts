@@ -14,7 +14,7 @@ import { startOurs, type OurTarget } from '../targets/ours.ts'
 const PUT_DELAY_MS = 100
 
 /** The running site. */
-export interface Site {
+export interface Fixture {
   readonly brokers: OurTarget[]
   /** The requests to the store so far. */
   readonly requests: { puts: number; packGets: number }
@@ -27,7 +27,7 @@ export interface Site {
   stop(): Promise<void>
 }
 
-function slowProxy(port: number, requests: Site['requests']) {
+function slowProxy(port: number, requests: Fixture['requests']) {
   return createServer({ noDelay: true }, (client) => {
     const server = connect({ host: '127.0.0.1', port, noDelay: true })
     let isPut = false
@@ -53,7 +53,7 @@ function slowProxy(port: number, requests: Site['requests']) {
 }
 
 /** Starts the site with default settings. */
-export async function startSite(): Promise<Site> {
+export async function startFixture(): Promise<Fixture> {
   const store = await startVersityGw()
   Object.assign(process.env, store.environment)
   const requests = { puts: 0, packGets: 0 }

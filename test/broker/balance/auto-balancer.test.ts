@@ -26,7 +26,7 @@ const ON = { 'auto.balance.enable': 'true' }
 /** Even counts on four brokers. Brokers 1 and 2 hold the four busy partitions, and 1 leads them. */
 const SKEWED = [...[0, 1, 2, 3].map(() => [1, 2]), ...[0, 1, 2, 3].map(() => [3, 4])]
 
-class Stage {
+class Fixture {
   readonly cluster: SimCluster
   readonly topic: TopicRef
   readonly #history = new History()
@@ -74,7 +74,7 @@ class Stage {
     expect(this.moveCount).toBe(before)
   }
 
-  async run(steps: (stage: Stage) => Promise<void>): Promise<void> {
+  async run(steps: (stage: Fixture) => Promise<void>): Promise<void> {
     const producers = [0, 1, 2, 3].map((index) => this.#produce(index))
     await Promise.all([...producers, steps(this).finally(() => (this.#isOver = true))])
     for (const index of producers.keys()) {
@@ -105,7 +105,7 @@ class Stage {
 }
 
 const staged =
-  (settings: Record<string, string>, steps: (stage: Stage) => Promise<void>) =>
+  (settings: Record<string, string>, steps: (stage: Fixture) => Promise<void>) =>
   (): Promise<void> => {
     const all = {
       'auto.balance.interval.ms': String(INTERVAL_MS),
@@ -115,7 +115,7 @@ const staged =
     }
     return SimCluster.run({ brokers: 4, settings: all }, async (cluster) => {
       const topic = await cluster.client.createTopic('t', { replicas: SKEWED })
-      await new Stage(cluster, topic).run(steps)
+      await new Fixture(cluster, topic).run(steps)
     })
   }
 

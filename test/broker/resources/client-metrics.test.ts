@@ -7,7 +7,7 @@ import { Writer } from '../../../src/base/writer.ts'
 import { readDataPoints } from '../../../src/broker/client-metrics/otlp.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { secured } from '../authorization/secured.ts'
-import { Lab, type Caller } from '../harness.ts'
+import { BrokerFixture, type Caller } from '../harness.ts'
 import { Api } from '../requests.ts'
 import { alter, SUBSCRIPTION, via } from './support.ts'
 
@@ -110,7 +110,7 @@ test(
 )
 
 test('attributes become labels at /metrics, unless they are invalid or reserved', async () => {
-  const lab = await Lab.memory()
+  const lab = await BrokerFixture.memory()
   try {
     const client = await lab.client()
     await alter(client, [SUBSCRIPTION, 'all'], { metrics: '*' })

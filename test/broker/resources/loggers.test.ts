@@ -1,7 +1,7 @@
 // Log levels that change at runtime (KIP-412).
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../src/platform/logger.ts'
-import { Lab } from '../harness.ts'
+import { BrokerFixture } from '../harness.ts'
 import { alter, described, listed, LOGGER } from './support.ts'
 
 test('an event follows its own level, or else that of the root logger', () => {
@@ -23,7 +23,7 @@ test('an event follows its own level, or else that of the root logger', () => {
 })
 
 test('a broker describes and changes its own loggers, all or none', async () => {
-  const lab = await Lab.memory()
+  const lab = await BrokerFixture.memory()
   try {
     const client = await lab.client()
     const own = [LOGGER, '1'] as const

@@ -13,7 +13,7 @@ import { deleteCommand } from '../../../src/security/acl/denial-log.ts'
 import { isProduction } from '../../tidy/layers.ts'
 import { readTree, sourceFile } from '../../tidy/tree.ts'
 import { runCli } from '../harness.ts'
-import { Stage } from '../security/stage.ts'
+import { SecureFixture } from '../security/stage.ts'
 import { adviceIn } from './collect.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
@@ -27,7 +27,7 @@ const root = new URL('../../..', import.meta.url).pathname
 const advice = readTree(root)
   .filter(({ path }) => isProduction(path))
   .flatMap(adviceIn)
-const secured = new Stage()
+const secured = new SecureFixture()
 const store = `file://${secured.path('bucket')}`
 const brokers = new Map<number, RunningBroker>()
 let bootstrap = ''

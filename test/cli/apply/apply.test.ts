@@ -4,11 +4,11 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { Client } from '../../../src/manage/client/client.ts'
-import { Stage } from '../security/stage.ts'
+import { SecureFixture } from '../security/stage.ts'
 import { GUIDE, LINK, resource, rule } from './samples.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
-const stage = new Stage()
+const stage = new SecureFixture()
 let serial = 0
 let folder = ''
 
@@ -367,7 +367,7 @@ test.each(['admin', 'clients/admin'])('%s takes back a half-changed password', a
 })
 
 test('a link copies, follows its file, and is pruned only with consent', async () => {
-  const east = new Stage()
+  const east = new SecureFixture()
   onTestFinished(() => east.close())
   await east.init()
   await east.start()

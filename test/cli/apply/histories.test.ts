@@ -9,13 +9,13 @@ import { DRIVERS, labelOf } from '../../../src/manage/apply/drivers/all.ts'
 import { revokedSubjects } from '../../../src/manage/client/admin/access.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { Stage } from '../security/stage.ts'
+import { SecureFixture } from '../security/stage.ts'
 import { resource, rule } from './samples.ts'
 
 const SEEDS = Number(process.env['APPLY_SEEDS'] ?? 2)
 const RUNS = 12
 const TOPICS = ['orders', 'pay', 'mail']
-const stage = new Stage()
+const stage = new SecureFixture()
 
 interface User {
   readonly hasPassword: boolean

@@ -7,11 +7,11 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } fro
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { LEASE } from '../../../src/manage/apply/lock.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
-import { Stage } from '../security/stage.ts'
+import { SecureFixture } from '../security/stage.ts'
 import { resource, rule } from './samples.ts'
 
 vi.setConfig({ hookTimeout: 120_000 })
-const stage = new Stage()
+const stage = new SecureFixture()
 let serial = 0
 let folder = ''
 

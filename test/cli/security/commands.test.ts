@@ -4,9 +4,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { metadata, produce } from '../../../src/manage/client/apis.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
-const stage = new Stage()
+const stage = new SecureFixture()
 
 beforeAll(async () => {
   await stage.init()

@@ -13,7 +13,7 @@ import {
   type CertificateRequest,
   issueCertificate,
 } from '../../../src/manage/secure/certificates.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
 const HOUR_MS = 3_600_000
 const SESSION_MS = 2000
@@ -22,7 +22,7 @@ const [SASL, PLAINTEXT, SHORT, CLOSED, MTLS, HTTPS] = [0, 1, 2, 3, 200, 300]
 const CA = '--tls-ca ~/secure/ca.crt'
 const ADMIN = '--user admin --password-file ~/secure/admin/password'
 
-const stage = new Stage()
+const stage = new SecureFixture()
 const at = (offset: number): string => `127.0.0.1:${stage.port + offset}`
 
 async function issue(by: string, changes: Partial<CertificateRequest>): Promise<string> {

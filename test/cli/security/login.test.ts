@@ -13,11 +13,11 @@ import { isRetriable } from '../../../src/client/error.ts'
 import { Transport } from '../../../src/client/transport.ts'
 import { CLIENT_SECRET, TestProvider } from '../../edge/sign-on/provider.ts'
 import { runCli, type Outcome, type RunOptions } from '../harness.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
 const FILE = 'state/stratalog/logins.json'
 const PATIENT = { timeout: 60_000, interval: 200 }
-const stage = new Stage()
+const stage = new SecureFixture()
 const provider = new TestProvider()
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 

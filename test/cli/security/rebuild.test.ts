@@ -1,8 +1,8 @@
 // Tests `topic rebuild-iceberg` on a secure broker with a directory as its bucket.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
-const stage = new Stage()
+const stage = new SecureFixture()
 const PATIENT_MS = 120_000
 
 beforeAll(async () => {

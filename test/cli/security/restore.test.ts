@@ -6,10 +6,10 @@ import { services } from '../../../src/cli/wiring.ts'
 import { startBroker } from '../../../src/main.ts'
 import { runCli } from '../harness.ts'
 import { freeBasePort } from './ports.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
 test('a restore lists the users to create, and revives no replaced password', async () => {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   const store = pathToFileURL(stage.path('bucket')).href
   await stage.init(`--store ${store}`)
@@ -53,7 +53,7 @@ test('a restore lists the users to create, and revives no replaced password', as
 }, 90_000)
 
 test('blank founders refuse an encrypted bucket, and cluster.restore brings it back', async () => {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   const store = pathToFileURL(stage.path('bucket')).href
   await stage.init(`--store ${store} --encrypted-only`)
@@ -91,7 +91,7 @@ test('blank founders refuse an encrypted bucket, and cluster.restore brings it b
 }, 180_000)
 
 test('cluster.restore leaves an open bucket unencrypted, and keeps the level', async () => {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   await stage.init(`--store ${pathToFileURL(stage.path('bucket')).href} --encrypt`)
   const settings = { 'encryption.bucket.enable': 'false', 'tier.snapshot.interval.ms': '1000' }

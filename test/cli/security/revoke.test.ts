@@ -4,10 +4,10 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
 import { resource } from '../apply/samples.ts'
 import { runCli } from '../harness.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
-const stage = new Stage()
+const stage = new SecureFixture()
 const as = (folder: string): string => `--profile ~/${folder}/profile.yaml`
 const secure = (line: string): string => `secure ${line} --dir ~/secure`
 const revoke = (name: string, folder = 'secure/admin'): string =>

@@ -9,10 +9,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { startBroker } from '../../../src/main.ts'
 import { freeBasePort } from './ports.ts'
-import { Stage } from './stage.ts'
+import { SecureFixture } from './stage.ts'
 
-let stage: Stage
-beforeEach(() => void (stage = new Stage()))
+let stage: SecureFixture
+beforeEach(() => void (stage = new SecureFixture()))
 afterEach(() => stage.close())
 
 const certificate = (name: string): X509Certificate =>

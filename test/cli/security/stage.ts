@@ -8,7 +8,7 @@ import { type Outcome, runCli, type RunOptions } from '../harness.ts'
 import { freeBasePort } from './ports.ts'
 
 /** In a command line, `~` stands for the temporary folder. */
-export class Stage {
+export class SecureFixture {
   readonly folder = newFolder('secure')
   port = 0
   #broker: RunningBroker | undefined

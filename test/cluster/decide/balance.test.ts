@@ -30,7 +30,7 @@ interface Part {
   readonly fetch?: number
 }
 
-interface World {
+interface Fixture {
   readonly brokers: readonly { rack?: string; host?: string; freeBytes?: number }[]
   readonly parts: readonly Part[]
 }
@@ -46,11 +46,11 @@ const RULES: BalanceRules = {
 
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at))
-const plain = (count: number): World['brokers'] => times(count, () => ({}))
+const plain = (count: number): Fixture['brokers'] => times(count, () => ({}))
 const added = ({ from, to }: Move): number[] => to.filter((id) => !from.includes(id))
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 
-function imageOf({ brokers, parts }: World): ClusterImage {
+function imageOf({ brokers, parts }: Fixture): ClusterImage {
   const policy = testPolicy()
   let image = cluster(0)
   for (const [at, { rack = null, host = `h${at}` }] of brokers.entries()) {
@@ -65,7 +65,7 @@ function imageOf({ brokers, parts }: World): ClusterImage {
   return fold(image, createTopics(image, policy, topics, false, creationRequest(topics)).entries)
 }
 
-function reportsOf(world: World, image: ClusterImage, noise = () => 1): Map<number, LoadReport> {
+function reportsOf(world: Fixture, image: ClusterImage, noise = () => 1): Map<number, LoadReport> {
   const reportOf = (id: number, freeBytes = 1e15): LoadReport => ({
     freeBytes,
     replicas: world.parts.flatMap((part, at) => {
@@ -87,7 +87,7 @@ function reportsOf(world: World, image: ClusterImage, noise = () => 1): Map<numb
 }
 
 /** Plans, and applies the moves to the world. */
-function balance(world: World, rules: Partial<BalanceRules> = {}, noise?: () => number): Move[] {
+function balance(world: Fixture, rules: Partial<BalanceRules> = {}, noise?: () => number): Move[] {
   const image = imageOf(world)
   const planning = new BalancePlanner(image, reportsOf(world, image, noise), {
     ...RULES,
@@ -101,7 +101,7 @@ function balance(world: World, rules: Partial<BalanceRules> = {}, noise?: () => 
 }
 
 /** Each broker's true load, computed without the planner's model. */
-function loadsOf({ brokers, parts }: World, kind: 'bytes' | 'traffic' | 'replicas'): number[] {
+function loadsOf({ brokers, parts }: Fixture, kind: 'bytes' | 'traffic' | 'replicas'): number[] {
   const share = ({ replicas, bytes = 0, produce = 0, fetch = 0 }: Part, id: number): number => {
     if (!replicas.includes(id)) return 0
     const traffic = replicas[0] === id ? produce * replicas.length + fetch : produce
@@ -114,7 +114,7 @@ const peakOf = (loads: readonly number[]): number =>
   (Math.max(...loads) * loads.length) / sum(loads)
 
 /** Loads span three orders of magnitude, and the last brokers may be empty. */
-function randomWorld(seed: number, partitions: number, hasDomains = true): World {
+function randomFixture(seed: number, partitions: number, hasDomains = true): Fixture {
   const prng = new Prng(seed)
   const count = prng.between(3, 9)
   const [racks, hosts] = hasDomains ? [prng.below(4), prng.between(2, 12)] : [0, count]
@@ -138,7 +138,7 @@ const SEEDS = times(60, (at) => at + 1)
 describe('On random clusters, a balance plan', () => {
   it('keeps the number of replicas, and never shares more hosts or racks', () => {
     for (const seed of SEEDS) {
-      const world = randomWorld(seed, 2 * seed)
+      const world = randomFixture(seed, 2 * seed)
       const image = imageOf(world)
       const shared = (ids: readonly number[]): number =>
         totalOverlap(ids.map((id) => must(image.broker(id), 'The broker exists')))
@@ -151,7 +151,7 @@ describe('On random clusters, a balance plan', () => {
 
   it('leaves nothing for a second plan', () => {
     for (const seed of SEEDS) {
-      const world = randomWorld(seed, 2 * seed)
+      const world = randomFixture(seed, 2 * seed)
       balance(world)
       expect(balance(world), `seed ${seed}`).toEqual([])
     }
@@ -159,7 +159,7 @@ describe('On random clusters, a balance plan', () => {
 
   it('brings the busiest and the fullest broker near the average', () => {
     for (const seed of SEEDS.slice(0, 20)) {
-      const world = randomWorld(seed, 200, false)
+      const world = randomFixture(seed, 200, false)
       balance(world)
       for (const kind of ['bytes', 'traffic'] as const)
         expect(peakOf(loadsOf(world, kind)), `${kind} of seed ${seed}`).toBeLessThan(1.15)
@@ -168,7 +168,7 @@ describe('On random clusters, a balance plan', () => {
 
   it('converges in limited rounds, and returns to no placement although loads are noisy', () => {
     for (const seed of SEEDS.slice(0, 25)) {
-      const world = randomWorld(seed, 40)
+      const world = randomFixture(seed, 40)
       const prng = new Prng(seed)
       const noise = (): number => 0.97 + 0.06 * prng.float()
       const rules = { countTolerance: 0.1, copiesMax: 4, handoversMax: 6 }
@@ -189,7 +189,7 @@ describe('On random clusters, a balance plan', () => {
   })
 
   it('predicts the true load of each broker', () => {
-    const world = randomWorld(1, 50)
+    const world = randomFixture(1, 50)
     const image = imageOf(world)
     const loads = [...brokerLoads(image, scaleOf(reportsOf(world, image))).values()]
     for (const kind of ['bytes', 'traffic', 'replicas'] as const)
@@ -286,13 +286,13 @@ describe('A balance plan', () => {
 })
 
 describe('Controller.startMoves()', () => {
-  type Rig = ReturnType<typeof rig>
+  type ControllerFixture = ReturnType<typeof rig>
   const MOVE: Move = { topic: 't', index: 0, from: [1, 2], to: [3, 2] }
-  const reassign = (name: string, replicas: number[]) => (r: Rig) =>
+  const reassign = (name: string, replicas: number[]) => (r: ControllerFixture) =>
     r.controller.reassign([{ topic: name, index: 0, replicas }], true)
   const lock = { configs: [{ name: 'delete.retention.ms', value: '1' }] }
 
-  it.each<[string, (r: Rig) => unknown, string | null, boolean]>([
+  it.each<[string, (r: ControllerFixture) => unknown, string | null, boolean]>([
     ['no change', () => null, null, true],
     ['a fenced target', (r) => r.fence(3), 'unhealthy', false],
     ['another fenced broker', (r) => r.fence(4), 'unhealthy', true],

@@ -11,8 +11,8 @@ import type { TransactionList } from '../../../src/services/transactions/ports/a
 import { Api } from '../../broker/requests.ts'
 import { succeeded } from '../../simulator/client.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, Stage, type Http } from '../cluster/stage.ts'
-import { ADMIN, basic, openStage, statusOf } from '../secured/stage.ts'
+import { ORDERS, HttpFixture, type Http } from '../cluster/stage.ts'
+import { ADMIN, basic, openFixture, statusOf } from '../secured/stage.ts'
 import { jsonOf } from '../support.ts'
 import { leaveOpen } from './open-transaction.ts'
 
@@ -28,20 +28,21 @@ const refusal = async (response: Promise<Response>, status: number): Promise<unk
 const at = (partition: number, offset: number) => ({ topic: 'orders', partition, offset })
 
 /** Runs a scenario. Each partition has ten records, one second apart from time 1000 on. */
-const run = (scenario: (http: Http, cluster: SimCluster, stage: Stage) => Promise<void>) => () =>
-  Stage.run(async (stage, cluster) => {
-    await cluster.until(() =>
-      cluster.machines.every(({ broker }) =>
-        broker.member.image().state.features.has(TRANSACTION_FEATURE.name),
-      ),
-    )
-    const http = stage.standalone()
-    const records = Array.from({ length: 30 }, (_, n) => {
-      return { value: 'v', partition: n % 3, timestamp: 1000 * (1 + Math.floor(n / 3)) }
+const run =
+  (scenario: (http: Http, cluster: SimCluster, stage: HttpFixture) => Promise<void>) => () =>
+    HttpFixture.run(async (stage, cluster) => {
+      await cluster.until(() =>
+        cluster.machines.every(({ broker }) =>
+          broker.member.image().state.features.has(TRANSACTION_FEATURE.name),
+        ),
+      )
+      const http = stage.standalone()
+      const records = Array.from({ length: 30 }, (_, n) => {
+        return { value: 'v', partition: n % 3, timestamp: 1000 * (1 + Math.floor(n / 3)) }
+      })
+      await jsonOf(await send(http, 'POST', `${ORDERS}/records`, records))
+      await scenario(http, cluster, stage)
     })
-    await jsonOf(await send(http, 'POST', `${ORDERS}/records`, records))
-    await scenario(http, cluster, stage)
-  })
 
 async function commit(http: Http, group: string, ...offsets: object[]): Promise<void> {
   const path = `/v1/groups/${encodeURIComponent(group)}/offsets`
@@ -229,7 +230,7 @@ test(
 )
 
 test('a user sees only its groups, and only its topics in them', async () => {
-  const stage = await openStage({ users: ['ada'] })
+  const stage = await openFixture({ users: ['ada'] })
   try {
     const offsets = ['mine', 'secret'].map((topic) => ({ topic, partition: 0, offset: 0 }))
     for (const { topic } of offsets) {

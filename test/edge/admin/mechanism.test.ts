@@ -6,17 +6,27 @@ import { startBroker } from '../../../src/main.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl/acl.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
-import { ADMIN, authWith, basic, bearer, doorAt, key, openStage } from '../secured/stage.ts'
-import { passwordOf, statusOf, type Credentials, type Door, type Stage } from '../secured/stage.ts'
+import { ADMIN, authWith, basic, bearer, doorAt, key, openFixture } from '../secured/stage.ts'
+import {
+  passwordOf,
+  statusOf,
+  type Credentials,
+  type Door,
+  type Fixture,
+} from '../secured/stage.ts'
 import { jsonOf } from '../support.ts'
 
 const GROW = 'POST /v1/admin/topics/t/partitions'
 const KEYS = { boss: ['admin:*'], reader: ['read:t'] }
 const CHANGE = { settings: { 'retention.ms': '5000' } }
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
-  stage = await openStage({ users: ['ada'], keys: KEYS, settings: { 'audit.log.enable': 'true' } })
+  stage = await openFixture({
+    users: ['ada'],
+    keys: KEYS,
+    settings: { 'audit.log.enable': 'true' },
+  })
   await statusOf(stage.builtIn(ADMIN, 'PUT /v1/topics/t', { partitions: 1 }))
 }, 60_000)
 afterAll(() => stage.close())
@@ -101,7 +111,7 @@ async function expectOnlyGrants(door: Door): Promise<void> {
 
 test('without an authorizer, a key has its grants and an anonymous client no users', async () => {
   const settings = { 'authorizer.class.name': '', 'http.anonymous.allow': 'true' }
-  const open = await openStage({ keys: KEYS, settings })
+  const open = await openFixture({ keys: KEYS, settings })
   try {
     await expectOnlyGrants(open.builtIn)
     await expectOnlyGrants(open.gateway())
@@ -120,7 +130,7 @@ test('without an authorizer, a key has its grants and an anonymous client no use
 
 test('a cluster without ACLs is open to its users, but not to keys and strangers', async () => {
   const settings = { 'allow.everyone.if.no.acl.found': 'true', 'http.anonymous.allow': 'true' }
-  const open = await openStage({ users: ['ada'], keys: KEYS, settings })
+  const open = await openFixture({ users: ['ada'], keys: KEYS, settings })
   try {
     await statusOf(open.builtIn(ADMIN, 'PUT /v1/topics/t', { partitions: 1 }))
     const takeOver = (door: Door, as: Credentials): Promise<number> =>

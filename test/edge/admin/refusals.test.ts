@@ -1,8 +1,8 @@
 // Sends every admin route as each caller that must be refused, to a broker and through a gateway.
 // The routes and their bodies come from the OpenAPI document, so a new route is tested at once.
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { ADMIN, basic, bearer, doorOf, key, openStage, statusOf } from '../secured/stage.ts'
-import type { Credentials, Door, Stage } from '../secured/stage.ts'
+import { ADMIN, basic, bearer, doorOf, key, openFixture, statusOf } from '../secured/stage.ts'
+import type { Credentials, Door, Fixture } from '../secured/stage.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
@@ -49,11 +49,11 @@ const REQUESTS = Object.entries(paths)
     }),
   )
 
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
   const keys = { robot: ['read:other', 'write:other', 'admin:other'] }
-  stage = await openStage({ users: ['nobody', NAME], keys })
+  stage = await openFixture({ users: ['nobody', NAME], keys })
   await jsonOf(await stage.builtIn(ADMIN, `PUT /v1/topics/${NAME}`, { partitions: 1 }), 201)
   const offsets = [{ topic: NAME, partition: 0, offset: 0 }]
   await statusOf(stage.builtIn(ADMIN, `PUT /v1/groups/${NAME}/offsets`, offsets))

@@ -7,8 +7,8 @@ import { startBroker } from '../../../src/main.ts'
 import type { AuditPage, Listed, Rule } from '../../../src/ports/admin/security.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
 import { ADMIN, GATEWAY_ALTERS, basic, bearer, doorAt, key } from '../secured/stage.ts'
-import { openStage, ports, statusOf } from '../secured/stage.ts'
-import type { Credentials, Door, Stage } from '../secured/stage.ts'
+import { openFixture, ports, statusOf } from '../secured/stage.ts'
+import type { Credentials, Door, Fixture } from '../secured/stage.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
@@ -16,7 +16,7 @@ vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const WAIT = { timeout: 60_000 }
 const SECRET = 'sécret:<b>one'
 const AUDITED = { 'audit.log.enable': 'true', 'offsets.topic.replication.factor': '1' }
-let stage: Stage
+let stage: Fixture
 let second: Awaited<ReturnType<typeof startBroker>>
 let door: Door
 
@@ -37,7 +37,7 @@ const refusal = async (line: string, body?: unknown, as: Credentials = ADMIN): P
   ((await (await door(as, line, body)).json()) as { detail: string }).detail
 
 beforeAll(async () => {
-  stage = await openStage({
+  stage = await openFixture({
     users: ['ada', 'ops'],
     keys: { robot: ['read:logs.*'] },
     settings: { ...AUDITED, 'internal.listen': '127.0.0.1:0' },
@@ -244,7 +244,7 @@ test('the pages of the audit log hold each entry once, the newest first', async 
 test('without an authorizer a key administers no security, and the rest says what is off', async () => {
   const keys = { boss: ['read:*', 'write:*', 'admin:*'] }
   const settings = { 'authorizer.class.name': '', 'http.anonymous.allow': 'true' }
-  const plain = await openStage({ keys, settings })
+  const plain = await openFixture({ keys, settings })
   onTestFinished(() => plain.close())
   for (const as of [key('boss'), {}]) {
     const user = { name: 'mallory', password: SECRET }

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../src/cluster/decide/features.ts'
 import type { TopicDetail } from '../../../src/ports/admin/topics.ts'
 import type { ResetPlan } from '../../../src/services/groups/ports/admin.ts'
-import { ORDERS, post, Stage, type Http } from '../cluster/stage.ts'
+import { ORDERS, post, HttpFixture, type Http } from '../cluster/stage.ts'
 import { JSON_BODY, jsonOf } from '../support.ts'
 
 const send = (http: Http, method: string, path: string, body?: unknown): Promise<Response> =>
@@ -16,7 +16,7 @@ async function recreate(http: Http): Promise<void> {
 }
 
 test('the preview of a reset does not apply to a new topic of the same name', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone()
     const path = '/v1/admin/groups/g/reset'
     await cluster.client.createTopic('other')
@@ -35,7 +35,7 @@ test('the preview of a reset does not apply to a new topic of the same name', ()
   }))
 
 test('a deletion with an id spares a new topic of the same name', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     for (const http of [stage.builtIn(2), stage.standalone({ store: stage.store() })]) {
       const idOf = async () => (await jsonOf<TopicDetail>(await http(ORDERS))).id
       const old = await idOf()
@@ -51,7 +51,7 @@ test('a deletion with an id spares a new topic of the same name', () =>
   }))
 
 test('a broker that lags neither replaces a new user nor revives a deleted one', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const { controller } = await jsonOf<{ controller: number }>(
       await stage.builtIn(1)('/v1/admin/cluster'),
     )
@@ -82,7 +82,7 @@ test('a broker that lags neither replaces a new user nor revives a deleted one',
   }))
 
 test('a search covers the partitions that were added a moment ago', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const [http, other] = [stage.standalone(), stage.builtIn(1)]
     const search = async () => (await http(`${ORDERS}/search?text=needle`)).text()
     expect(await search()).not.toContain('needle')
@@ -93,7 +93,7 @@ test('a search covers the partitions that were added a moment ago', () =>
   }))
 
 test('of two creations of one user, one succeeds', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const create = (id: number) =>
       send(stage.builtIn(id), 'POST', '/v1/admin/users', {
         name: 'u',
@@ -104,7 +104,7 @@ test('of two creations of one user, one succeeds', () =>
   }))
 
 test('a new password does not revive a user who is deleted meanwhile', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const [http, users, password] = [stage.builtIn(1), '/v1/admin/users', 'a long password']
     await send(http, 'POST', users, { name: 'u', password })
     const { controller } = cluster.machine(1).broker.member
@@ -119,7 +119,7 @@ test('a new password does not revive a user who is deleted meanwhile', () =>
   }))
 
 test('a change with an id spares a new topic of the same name', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const [http, path] = [stage.standalone(), '/v1/admin/topics/orders']
     const change = async (id: string) => [
       (await send(http, 'POST', `${path}/settings?id=${id}`, { settings: { 'retention.ms': '1' } }))
@@ -134,7 +134,7 @@ test('a change with an id spares a new topic of the same name', () =>
   }))
 
 test('the conditions of a table spare a new table, and indexes that were not seen', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const path = '/v1/tables/t'
     await cluster.until(() =>
       cluster.running.every(({ broker }) => hasLevel(broker.member.image(), CONSISTENCY_LEVEL)),
@@ -158,7 +158,7 @@ test('the conditions of a table spare a new table, and indexes that were not see
   }))
 
 test('a broker that lags does not take a definition for unchanged', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const controller = cluster.machine(1).broker.member.controllerId
     const behind = (controller % 3) + 1
     const define = (id: number, ttlMs: number) =>

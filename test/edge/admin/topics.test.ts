@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { RUN_ADMIN_TASK } from '../../../src/broker/http-admin/methods.ts'
 import type { ClusterStatus, Traffic } from '../../../src/ports/admin/cluster.ts'
 import type * as types from '../../../src/ports/admin/topics.ts'
-import { post, Stage, type Http } from '../cluster/stage.ts'
+import { post, HttpFixture, type Http } from '../cluster/stage.ts'
 import { JSON_BODY, jsonOf } from '../support.ts'
 
 const TOPICS = '/v1/admin/topics'
@@ -21,7 +21,7 @@ async function fill(http: Http): Promise<void> {
 }
 
 test('the list adds up all leaders, and filters, sorts and pages', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone()
     await cluster.client.createTopic('Keys', { configs: { 'cleanup.policy': 'compact' } })
     await cluster.client.createTopic('returns', { partitions: 5, replicas: 1 })
@@ -46,7 +46,7 @@ test('the list adds up all leaders, and filters, sorts and pages', () =>
   }))
 
 test('partitions show the bucket, the disk and the groups', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage, cluster) => {
       const http = stage.standalone()
       await fill(http)
@@ -90,7 +90,7 @@ test('partitions show the bucket, the disk and the groups', () =>
   ))
 
 test('a setting is checked, changed and reset', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const http = stage.builtIn(2)
     const change = (value: string | null, dryRun = false) =>
       send(http, 'POST', `${ORDERS}/settings`, { settings: { 'segment.ms': value }, dryRun })
@@ -110,7 +110,7 @@ test('a setting is checked, changed and reset', () =>
   }))
 
 test("the registry's topic can be read and configured, and no more", () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const http = stage.builtIn(1)
     await jsonOf(await send(http, 'POST', '/subjects/s/versions', { schema: '"string"' }))
     const { may } = await get<types.TopicDetail>(http, `${TOPICS}/_schemas`)
@@ -118,7 +118,7 @@ test("the registry's topic can be read and configured, and no more", () =>
   }))
 
 test('a broker that hangs, is dead or is older gives a partial answer that says so', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     await fill(http)
     const { peers } = cluster.machine(1).broker.member
@@ -158,7 +158,7 @@ test('a broker that hangs, is dead or is older gives a partial answer that says 
   }))
 
 test('the traffic is the sum of all brokers, and covers at most an hour', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone()
     await cluster.sleep(5000 - (cluster.machine(1).clock.wallMs() % 5000))
     for (const { broker } of cluster.machines) broker.traffic.record()

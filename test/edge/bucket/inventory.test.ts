@@ -25,7 +25,7 @@ import { encodePage } from '../../../src/tier/manifest/page.ts'
 import { summaryOf } from '../../../src/tier/manifest/summary.ts'
 import { newFolder } from '../../support/folders.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
-import { ADMIN, key, openStage, ports, type Door, type Stage } from '../secured/stage.ts'
+import { ADMIN, key, openFixture, ports, type Door, type Fixture } from '../secured/stage.ts'
 import { jsonOf } from '../support.ts'
 import { TIERED, WAIT, fill, pagesOf, reject, untilStored, type Send } from './filled.ts'
 import { watched } from './watched.ts'
@@ -39,7 +39,7 @@ const as =
   (request, body, headers) =>
     door({ ...credentials, ...headers }, request, body)
 
-let stage: Stage
+let stage: Fixture
 let [main, cold] = [openMemoryStore(), openMemoryStore()]
 
 async function copyOf(store: ObjectStore): Promise<ObjectStore> {
@@ -68,7 +68,7 @@ beforeAll(async () => {
     'tier.check.interval.ms': '50',
     'intake.check.interval.ms': '50',
   }
-  stage = await openStage({ keys: KEYS, settings })
+  stage = await openFixture({ keys: KEYS, settings })
   const send = as(stage.builtIn, ADMIN)
   const mirrored = { ...TIERED, 'tier.stores': 'main,cold' }
   await fill(send, 'orders', { partitions: 2, settings: mirrored }, ['a', 'b'])

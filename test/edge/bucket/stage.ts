@@ -49,7 +49,7 @@ export const STEP_MS = 1000
 export const PER_BATCH = 5
 
 /** A broker that has archived a topic and still serves. */
-export interface Stage extends Archived {
+export interface Fixture extends Archived {
   readonly client: Client
   /** Appends a batch that is not archived soon; returns all bytes up to its end. */
   append(): Promise<Uint8Array>
@@ -57,7 +57,7 @@ export interface Stage extends Archived {
 }
 
 /** Archives `batches` batches to `store` and leaves the broker running. */
-export async function startStage(store: ObjectStore, batches = 90): Promise<Stage> {
+export async function startFixture(store: ObjectStore, batches = 90): Promise<Fixture> {
   const broker = await openBroker({ store: watched(store) }, new Settings(SETTINGS))
   const client = await Client.connect(broker.address)
   const stop = async (): Promise<void> => {
@@ -97,7 +97,7 @@ export async function startStage(store: ObjectStore, batches = 90): Promise<Stag
 
 /** Archives a topic to `store` and stops the broker. */
 export async function archiveTopic(store: ObjectStore): Promise<Archived> {
-  const stage = await startStage(store)
+  const stage = await startFixture(store)
   await stage.stop()
   return stage
 }

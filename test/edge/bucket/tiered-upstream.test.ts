@@ -9,13 +9,13 @@ import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { kafkaUpstream, type KafkaUpstream } from './kafka-upstream.ts'
-import { PER_BATCH, replay, startStage, STEP_MS, type Stage } from './stage.ts'
+import { PER_BATCH, replay, startFixture, STEP_MS, type Fixture } from './stage.ts'
 import { watched, type Watched } from './watched.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const clock = createClock()
 
-let stage: Stage
+let stage: Fixture
 let store: Watched
 let isStoreGone: boolean
 let brokers: KafkaUpstream
@@ -23,7 +23,7 @@ let upstream: TieredUpstream
 
 beforeEach(async () => {
   const objects = openMemoryStore()
-  stage = await startStage(objects, 40)
+  stage = await startFixture(objects, 40)
   isStoreGone = false
   store = watched(objects, (_, found) => {
     if (isStoreGone) throw new OperatingError('retry', 'The store is away')

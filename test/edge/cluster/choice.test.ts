@@ -1,21 +1,21 @@
 // A gateway judges each broker and each kind of request on its own.
 import { describe, expect, test } from 'vitest'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
-import { ORDERS, Stage, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 const TABLE = '/v1/tables/t'
 const send = (http: Http, method: string, path: string, json?: object): Promise<Response> =>
   http(path, { method, body: JSON.stringify(json) })
 
-async function define(stage: Stage, definition: object = {}): Promise<void> {
+async function define(stage: HttpFixture, definition: object = {}): Promise<void> {
   await send(stage.builtIn(1), 'PUT', TABLE, { partitions: 1, ...definition })
   expect((await send(stage.builtIn(1), 'PUT', `${TABLE}/keys/k`, {})).status).toBe(200)
   await stage.cluster.sleep(3_000)
 }
 
 /** Only the HTTP port of broker 1 hangs, so its peers replace no leader. */
-function hanging(stage: Stage): { fetch: Fetch; hang(): void } {
+function hanging(stage: HttpFixture): { fetch: Fetch; hang(): void } {
   let isHung = false
   const never = (signal?: AbortSignal | null): Promise<never> =>
     new Promise((_, reject) => {
@@ -36,7 +36,7 @@ function hanging(stage: Stage): { fetch: Fetch; hang(): void } {
 }
 
 test('reads of any replica pass while writes and linearizable reads fail', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     await define(stage)
     const http = stage.standalone({ store: stage.store(), brokers: BROKERS })
     const topic = (await (await http('/v1/topics/t')).json()) as { placement: [{ leader: number }] }
@@ -53,7 +53,7 @@ test('reads of any replica pass while writes and linearizable reads fail', () =>
   }))
 
 test('brokers that are cut off do not speak for the others', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const headers = { 'stratalog-cluster': 'c', 'stratalog-isolated': 'true' }
     const problem = { type: 'urn:stratalog:problem:unavailable', detail: 'Cut off' }
     const fetch: Fetch = (url, init) =>
@@ -69,14 +69,14 @@ describe.each([
   ['a gateway', false],
   ['a Worker', true],
 ])('%s leaves a broker that hangs', (_, isolated) => {
-  function open(stage: Stage): { http: Http; hang(): void } {
+  function open(stage: HttpFixture): { http: Http; hang(): void } {
     const { fetch, hang } = hanging(stage)
     const discovery = { probesMax: 0, background: (): void => undefined }
     return { http: stage.standalone({ brokers: BROKERS, fetch, isolated, discovery }), hang }
   }
 
   test('in a read with a body', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const { http, hang } = open(stage)
       await http(`${TABLE}/keys/k`)
@@ -87,7 +87,7 @@ describe.each([
     }))
 
   test('in a long wait for a lease', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const { http, hang } = open(stage)
       const receive = (waitMs: number) =>
         send(http, 'POST', `${ORDERS}/queues/g/receive?waitMs=${waitMs}`)
@@ -103,7 +103,7 @@ describe.each([
     }))
 
   test.each([`${TABLE}/watch`, `${ORDERS}/tail?partitions=0`])('in %s', (path) =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const { http, hang } = open(stage)
       let text = ''
@@ -125,7 +125,7 @@ describe.each([
 })
 
 test('without a broker, a tail and a search by time say where the archives end', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage, cluster) => {
       const http = stage.standalone({ store: stage.store(), brokers: BROKERS })
       for (const partition of [1, 2]) await post(http, partition, `in ${partition}`)

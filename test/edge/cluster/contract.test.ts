@@ -11,7 +11,7 @@ import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openBroker } from '../../broker/harness.ts'
-import { upstreamContract, type UpstreamRig } from '../../contract/upstream.ts'
+import { upstreamContract, type UpstreamFixture } from '../../contract/upstream.ts'
 
 const SETTINGS = {
   listeners: 'PLAINTEXT://127.0.0.1:0',
@@ -39,7 +39,7 @@ async function add(): Promise<Broker> {
   return broker
 }
 
-async function rig(): Promise<UpstreamRig> {
+async function rig(): Promise<UpstreamFixture> {
   const { upstream, member } = brokers[2] ?? (await add())
   for (const { name } of await upstream.topics()) await upstream.deleteTopic(name)
   const close = async (): Promise<void> => {

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { advertisedUrl, type Fetch } from '../../../edge/upstream/discovery.ts'
 import { startBroker } from '../../../src/main.ts'
-import { ORDERS, Stage, post, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, type Http } from './stage.ts'
 
 async function writeAll(http: Http): Promise<void> {
   for (const partition of [0, 1, 2]) expect((await post(http, partition, 'a')).status).toBe(200)
@@ -26,7 +26,7 @@ test.each([
 test.each([false, true])(
   'a gateway goes straight to leaders and follows them (Worker: %s)',
   (isolated) =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = stage.standalone({ isolated })
       const forwardedByRound = async (): Promise<number> => {
         const before = stage.forwarded
@@ -47,7 +47,7 @@ test.each([false, true])(
 )
 
 test('an idle gateway survives the loss of the broker that it was given', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone()
     await cluster.sleep(2_000)
     cluster.machine(1).kill()
@@ -60,7 +60,7 @@ test.each<[string, () => Promise<Response>]>([
   ['serve something else', async () => new Response('<html>')],
   ['belong to another cluster', async () => Response.json({ clusterId: 'other', brokers: [] })],
 ])('a gateway behind a tunnel only probes advertised addresses that %s', (_, respond) =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const paths = new Set<string>()
     const fetch: Fetch = (url, init) => {
       if (url.includes('tunnel')) return stage.fetch(url.replace('tunnel', 'b1'), init)
@@ -80,7 +80,7 @@ test.each<[string, () => Promise<Response>]>([
 )
 
 test('a discovered address that passes to another cluster appends nothing', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const statuses: number[] = []
     // To broker 2, these requests look like those of another cluster's gateway.
     const fetch: Fetch = async (url, init) => {

@@ -1,7 +1,7 @@
 // Uses the HTTP routes of a simulated cluster while the leader dies, hangs, stops or is cut off.
 import { describe, expect, test } from 'vitest'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, Stage, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
 
 const FAULTS = {
   killed: (cluster: SimCluster) => cluster.machine(1).kill(),
@@ -10,8 +10,8 @@ const FAULTS = {
   'cut off': (cluster: SimCluster) => cluster.isolate([1]),
 }
 const GATEWAYS = {
-  "another broker's gateway": (stage: Stage) => stage.builtIn(3),
-  'a standalone gateway that was given only the leader': (stage: Stage) => stage.standalone(),
+  "another broker's gateway": (stage: HttpFixture) => stage.builtIn(3),
+  'a standalone gateway that was given only the leader': (stage: HttpFixture) => stage.standalone(),
 }
 const RECORDS = `${ORDERS}/partitions/0/records`
 
@@ -26,7 +26,7 @@ const jsonAt = async (http: Http, path: string): Promise<unknown> => (await http
 
 describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
   test.each(Object.entries(FAULTS))('loses and repeats nothing if the leader is %s', (_, fault) =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = open(stage)
       const tail = collect(await http(`${ORDERS}/tail?from=start&partitions=0`))
       const acknowledged: string[] = []
@@ -56,7 +56,7 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
   )
 
   test('keeps the remaining time of a long poll through a failover', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const beganMs = cluster.nowMs
       cluster.clock.after(15_000, () => cluster.machine(1).kill())
       const response = await open(stage)(`${RECORDS}?offset=0&waitMs=20000`)
@@ -64,7 +64,7 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
     }))
 
   test('keeps group offsets and streams while the other brokers restart in turn', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = open(stage)
       const names = ['a', 'b', 'c']
       for (const name of names) await send(http, 'PUT', `/v1/stream/${name}`, [])
@@ -85,7 +85,7 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
     }))
 
   test('creates and describes replicated topics', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = open(stage)
       const put = (name: string, replicas: number) =>
         send(http, 'PUT', `/v1/topics/${name}`, { replicas })
@@ -108,7 +108,7 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
 })
 
 test('a broker with outdated metadata reports neither an unknown topic nor a bad offset', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const [stale, current] = [stage.builtIn(1), stage.builtIn(2)]
     await post(stale, 0, 'a')
     cluster.isolate([1])
@@ -125,7 +125,7 @@ test('a broker with outdated metadata reports neither an unknown topic nor a bad
   }))
 
 test('a replaced leader serves no read of a topic with a read quorum', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     await cluster.client.createTopic('exact', {
       replicas: [[1, 2, 3]],
@@ -138,7 +138,7 @@ test('a replaced leader serves no read of a topic with a read quorum', () =>
   }))
 
 test('a leader whose epoch cannot open reports no offsets', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(2)
     await post(http, 0, 'a')
     // Broker 2 will lead without the second record, and alone it cannot seal.
@@ -159,7 +159,7 @@ test('a leader whose epoch cannot open reports no offsets', () =>
   }))
 
 test('a gateway with a store uses the intake for a partition without a leader', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     await cluster.client.createTopic('single', { replicas: [[2]] })
     const produce = (http: Http) => send(http, 'POST', '/v1/topics/single/records', { value: 'a' })
     cluster.machine(2).kill()

@@ -10,7 +10,7 @@ import { batchOf, batchesIn } from '../../broker/harness.ts'
 import { readAll } from '../../record/support.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { watched } from '../bucket/watched.ts'
-import { ORDERS, Stage, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
 
 const PARTITION = `${ORDERS}/partitions/0`
 const RECORDS = `${PARTITION}/records`
@@ -90,7 +90,7 @@ async function expectCommitted(http: Http, atEnd: object = {}): Promise<void> {
   expect(seen).toEqual(COMMITTED)
 }
 
-const GATEWAYS: Readonly<Record<string, (stage: Stage) => Http>> = {
+const GATEWAYS: Readonly<Record<string, (stage: HttpFixture) => Http>> = {
   'the leader': (stage) => stage.builtIn(1),
   'a broker that forwards': (stage) => stage.builtIn(2),
   'a gateway': (stage) => stage.standalone(),
@@ -99,7 +99,7 @@ const GATEWAYS: Readonly<Record<string, (stage: Stage) => Http>> = {
 
 describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
   test('serves committed records by default, and all of them on request', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = open(stage)
       await write(cluster, MIXED)
       await expectCommitted(http)
@@ -135,7 +135,7 @@ describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
 })
 
 test('a range is cacheable once its transactions have ended, and each level has its own tag', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(2)
     const tagOf = async (query = ''): Promise<string | null> =>
       (await http(`${RECORDS}?offset=0&to=12&${query}`)).headers.get('etag')
@@ -149,7 +149,7 @@ test('a range is cacheable once its transactions have ended, and each level has 
   }))
 
 test('a range that ends in a gap is read to its end, and holds no later batch', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     await write(cluster, 'a 1:x 1:abort b')
     for (const http of [stage.builtIn(1), stage.standalone()]) {
       for (const [from, expected] of [['a'], [], []].entries()) {
@@ -164,7 +164,7 @@ test('a range that ends in a gap is read to its end, and holds no later batch', 
   }))
 
 test('a reader crosses a long aborted run in bounded steps, which no cache keeps', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone({ isolated: true })
     await write(cluster, `${'1:x '.repeat(40)}1:abort a`)
     const pages = []
@@ -181,7 +181,7 @@ test('a reader crosses a long aborted run in bounded steps, which no cache keeps
   }))
 
 test('a reused idempotency key is detected behind an open transaction', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.standalone()
     await write(cluster, '1:open')
     expect((await post(http, 0, 'first', true)).status).toBe(200)
@@ -190,7 +190,7 @@ test('a reused idempotency key is detected behind an open transaction', () =>
   }))
 
 test('the bucket alone serves committed records, and its plans list the aborted ones', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     // Transactions of producers 1 and 2 end in a later segment than they begin in.
     const steps = MIXED.split(' ')
     await write(cluster, steps.slice(0, 4).join(' '))
@@ -234,7 +234,7 @@ test('the bucket alone serves committed records, and its plans list the aborted 
   }, TIERED))
 
 test('a durable stream shows committed messages, and its writers wait for a transaction', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(2)
     const stream = '/v1/stream/chat'
     const send = async (body: string, method = 'POST'): Promise<number> =>
@@ -251,7 +251,7 @@ test('a durable stream shows committed messages, and its writers wait for a tran
   }))
 
 test('ClusterLog.append() refuses another leader epoch, also when it forwards', () =>
-  Stage.run(async (_, cluster) => {
+  HttpFixture.run(async (_, cluster) => {
     const { leaderEpoch } = leaderOf(cluster, 'orders')
     const append = (id: number, epoch: number): Promise<unknown> =>
       cluster

@@ -3,19 +3,19 @@
 import { describe, expect, test } from 'vitest'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, valuesOf, type Http } from './stage.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 
 /** A Worker reports every network failure in the same words. */
 const vague =
-  ({ fetch }: Stage): Fetch =>
+  ({ fetch }: HttpFixture): Fetch =>
   (url, init) =>
     fetch(url, init).catch(() => Promise.reject(new Error('Network connection lost.')))
 
 const GATEWAYS = {
-  'a gateway': (stage: Stage) => stage.standalone({ store: stage.store(), brokers: BROKERS }),
-  'a Worker': (stage: Stage) =>
+  'a gateway': (stage: HttpFixture) => stage.standalone({ store: stage.store(), brokers: BROKERS }),
+  'a Worker': (stage: HttpFixture) =>
     stage.standalone({
       store: stage.store(),
       brokers: BROKERS,
@@ -38,7 +38,7 @@ async function archive(http: Http, cluster: SimCluster): Promise<void> {
 }
 
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
-const run: typeof Stage.run = (scenario) => Stage.run(scenario, TIERED)
+const run: typeof HttpFixture.run = (scenario) => HttpFixture.run(scenario, TIERED)
 
 describe.each(Object.entries(GATEWAYS))('%s', (_, open) => {
   test.each([

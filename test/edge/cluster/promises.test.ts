@@ -7,13 +7,13 @@ import { buildBatch } from '../../../src/record/builder.ts'
 import { Api } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
-import { ORDERS, Stage, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, valuesOf, type Http } from './stage.ts'
 
 const TABLE = '/v1/tables/t'
 const JSON_TYPE = { 'content-type': 'application/json' }
 const DRAIN_MS = 15_000
 
-const gatewayOf = (stage: Stage, options: Partial<StandaloneOptions> = {}): Http =>
+const gatewayOf = (stage: HttpFixture, options: Partial<StandaloneOptions> = {}): Http =>
   stage.standalone({ store: stage.store(), ...options })
 
 const send = (http: Http, method: string, path: string, json?: unknown, headers = {}) =>
@@ -27,7 +27,7 @@ async function get(http: Http, key: string): Promise<unknown> {
   return response.status === 200 ? response.json() : response.status
 }
 
-async function define(stage: Stage, definition: object = {}): Promise<void> {
+async function define(stage: HttpFixture, definition: object = {}): Promise<void> {
   const table = { conflicts: 'last-write-wins', partitions: 1, ...definition }
   expect(await statusOf(send(stage.builtIn(1), 'PUT', TABLE, table))).toBe(201)
   await stage.cluster.sleep(3_000)
@@ -51,7 +51,7 @@ async function outage(cluster: SimCluster, during: () => Promise<void>): Promise
 
 describe('the order of writes to a key with last write wins', () => {
   /** A network that loses the connection of one write, and delivers that write after `delayMs`. */
-  function stalling(stage: Stage, delayMs: number): { fetch: Fetch; stall(): void } {
+  function stalling(stage: HttpFixture, delayMs: number): { fetch: Fetch; stall(): void } {
     let isArmed = false
     const fetch: Fetch = (url, init) => {
       if (!isArmed || init.method !== 'POST') return stage.fetch(url, init)
@@ -69,7 +69,7 @@ describe('the order of writes to a key with last write wins', () => {
     [6_000, '?mode=intake'],
     [60_000, ''],
   ])('survives a copy of the first write that arrives %i ms late%s', (delayMs, query) =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const { fetch, stall } = stalling(stage, delayMs)
       const http = gatewayOf(stage, { fetch })
@@ -84,11 +84,11 @@ describe('the order of writes to a key with last write wins', () => {
     }),
   )
 
-  const skewed = ({ cluster: { clock } }: Stage, ms: number) =>
+  const skewed = ({ cluster: { clock } }: HttpFixture, ms: number) =>
     replacing(clock, { wallMs: () => clock.wallMs() + ms })
 
   test.each([-900, 900])('holds through a gateway whose clock is off by %i ms', (skewMs) =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const http = gatewayOf(stage, { clock: skewed(stage, skewMs) })
       for (const path of ['a', 'a?mode=intake', 'b?mode=intake', 'b']) {
@@ -101,7 +101,7 @@ describe('the order of writes to a key with last write wins', () => {
   )
 
   test.each([-60_000, 60_000])('a gateway that is off by %i ms still writes, and warns', (skewMs) =>
-    Stage.run(async (stage) => {
+    HttpFixture.run(async (stage) => {
       await define(stage)
       const logged: unknown[] = []
       const log = (level: string): void => void logged.push(level)
@@ -113,7 +113,7 @@ describe('the order of writes to a key with last write wins', () => {
   )
 
   test('a write that reads the key waits for the put in the intake', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const http = gatewayOf(stage)
       const increment = (key: string) => send(http, 'POST', `${TABLE}/increment/${key}`)
@@ -126,7 +126,7 @@ describe('the order of writes to a key with last write wins', () => {
 
 describe('the times of a write in the intake', () => {
   test('count from its acceptance', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage, { ttlMs: 60_000 })
       const http = gatewayOf(stage)
       const acceptedMs = cluster.clock.wallMs()
@@ -145,7 +145,7 @@ describe('the times of a write in the intake', () => {
     }))
 
   test('do not shorten the life of a newer sibling', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage, { conflicts: 'siblings' })
       const http = gatewayOf(stage)
       expect(await statusOf(put(http, 'k?mode=intake&ttlMs=1000', 'older'))).toBe(202)
@@ -156,7 +156,7 @@ describe('the times of a write in the intake', () => {
     }))
 
   test('are reported if they outlast the memory of deletes', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage, { settings: { 'delete.retention.ms': '10000' } })
       await outage(cluster, async () => {
         for (const key of 'ab') await put(gatewayOf(stage), key, 1)
@@ -167,7 +167,7 @@ describe('the times of a write in the intake', () => {
 
   test('do not become too old while they wait', () => {
     const settings = { 'log.message.timestamp.before.max.ms': '10000' }
-    return Stage.run(
+    return HttpFixture.run(
       async (stage, cluster) => {
         await define(stage)
         const http = gatewayOf(stage)
@@ -199,7 +199,7 @@ describe('the limits of a write in the intake', () => {
       'message.max.bytes': '100000',
       'log.message.timestamp.before.max.ms': '3600000',
     }
-    return Stage.run(
+    return HttpFixture.run(
       async (stage, cluster) => {
         await cluster.client.createTopic('keyed', { configs: { 'cleanup.policy': 'compact' } })
         await define(stage, { partitions: 2 })
@@ -236,7 +236,7 @@ describe('the limits of a write in the intake', () => {
   })
 
   test("refuse a record for the registry's topic", () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const schema = { schema: '"int"' }
       expect(await statusOf(send(stage.builtIn(1), 'POST', '/subjects/s/versions', schema))).toBe(
         200,
@@ -248,7 +248,7 @@ describe('the limits of a write in the intake', () => {
     }))
 
   test('come from the snapshot if that is newer than the last lookup', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await cluster.client.createTopic('again')
       const http = gatewayOf(stage)
       expect(await statusOf(records(http, 'again', { value: 'old' }))).toBe(200)
@@ -263,7 +263,7 @@ describe('the limits of a write in the intake', () => {
     }))
 
   test('do not change after the 202', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       await define(stage)
       const http = gatewayOf(stage)
       for (const topic of ['orders', 't']) await http(`/v1/topics/${topic}`)
@@ -280,7 +280,7 @@ describe('the limits of a write in the intake', () => {
     }))
 
   test('a key that is reused for other records is rejected and logged', () =>
-    Stage.run(async (stage, cluster) => {
+    HttpFixture.run(async (stage, cluster) => {
       const http = gatewayOf(stage)
       const write = (value: string, query = '') =>
         send(http, 'POST', `${ORDERS}/records${query}`, { value }, { 'idempotency-key': 'same' })

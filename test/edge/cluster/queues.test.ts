@@ -6,7 +6,7 @@ import { QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { Api } from '../../broker/requests.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { GROUP, ShareConsumer } from '../../services/queues/consumer.ts'
-import { ORDERS, Stage, post, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, type Http } from './stage.ts'
 
 const QUEUE = `${ORDERS}/queues/workers`
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
@@ -19,8 +19,8 @@ interface Job {
 }
 
 /** Runs a scenario once the new cluster has enabled share groups. */
-const run: typeof Stage.run = (scenario, configs) =>
-  Stage.run(async (stage, cluster) => {
+const run: typeof HttpFixture.run = (scenario, configs) =>
+  HttpFixture.run(async (stage, cluster) => {
     await cluster.until(() =>
       cluster.machines.every(({ broker }) =>
         broker.member.image().state.features.has(QUEUE_FEATURE.name),

@@ -49,7 +49,7 @@ export function collect({ body }: Response): { text: string } {
 }
 
 /** Three brokers with gateways. */
-export class Stage {
+export class HttpFixture {
   readonly cluster: SimCluster
   /** The URLs of all requests to brokers. */
   readonly requests: string[] = []
@@ -73,7 +73,7 @@ export class Stage {
 
   /** Runs a scenario in virtual time. `configs` belong to `orders`, `settings` to the brokers. */
   static run(
-    scenario: (stage: Stage, cluster: SimCluster) => Promise<void>,
+    scenario: (stage: HttpFixture, cluster: SimCluster) => Promise<void>,
     configs: Readonly<Record<string, string>> = {},
     settings: Readonly<Record<string, string>> = {},
   ): Promise<void> {
@@ -81,7 +81,7 @@ export class Stage {
     return SimCluster.run({ hasHttp: true, seed, settings }, async (cluster) => {
       const replicas = [0, 1, 2].map((first) => [0, 1, 2].map((at) => ((first + at) % 3) + 1))
       await cluster.client.createTopic('orders', { replicas, configs })
-      const stage = new Stage(cluster)
+      const stage = new HttpFixture(cluster)
       await scenario(stage, cluster)
       assert.deepEqual(stage.failures, [])
     })

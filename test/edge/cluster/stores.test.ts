@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { SimBucket } from '../../sim/object-store.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { restoreTo } from '../../simulator/restored.ts'
-import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, valuesOf, type Http } from './stage.ts'
 
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 
@@ -22,9 +22,13 @@ async function restart(cluster: SimCluster, mirrors: Record<string, SimBucket>):
 
 /** Runs a scenario with the mirror `cold`. A gateway gets both stores. */
 const run = (
-  scenario: (stage: Stage, cold: SimBucket, gateway: (brokers?: string[]) => Http) => Promise<void>,
+  scenario: (
+    stage: HttpFixture,
+    cold: SimBucket,
+    gateway: (brokers?: string[]) => Http,
+  ) => Promise<void>,
 ): Promise<void> =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const cold = new SimBucket(cluster.scheduler, cluster.prng.fork())
     await restart(cluster, { cold })
     await scenario(stage, cold, (brokers = ['http://b1:8080']) => {
@@ -55,7 +59,7 @@ test('a mirror that the brokers have dropped takes no records', () =>
   }))
 
 test('a store that is not that of the brokers takes no records', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const other = new SimBucket(cluster.scheduler, cluster.prng.fork())
     await cluster.sleep(3_000)
     const response = await store(stage.standalone({ store: other.connect() }))

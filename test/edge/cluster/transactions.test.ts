@@ -3,14 +3,14 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { TRANSACTION_FEATURE } from '../../../src/cluster/decide/features.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, Stage, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, valuesOf, type Http } from './stage.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 const RECEIPTS = '__http_transactions'
 
 /** Runs a scenario once the new cluster has enabled transactions. */
-const run: typeof Stage.run = (scenario) =>
-  Stage.run(async (stage, cluster) => {
+const run: typeof HttpFixture.run = (scenario) =>
+  HttpFixture.run(async (stage, cluster) => {
     await cluster.until(() =>
       cluster.machines.every(({ broker }) =>
         broker.member.image().state.features.has(TRANSACTION_FEATURE.name),

@@ -7,8 +7,8 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import { batchOf, type Client } from '../../broker/harness.ts'
 import { Api, fetch as fetchRecords, listOffset, produce } from '../../broker/requests.ts'
-import { ADMIN, basic, key, openStage, statusOf } from './stage.ts'
-import type { Credentials, Door, Stage } from './stage.ts'
+import { ADMIN, basic, key, openFixture, statusOf } from './stage.ts'
+import type { Credentials, Door, Fixture } from './stage.ts'
 
 const ROUNDS = Number(process.env['AGREEMENT_ROUNDS'] ?? 1)
 const USERS = ['ann', 'bob', 'cat', 'dan']
@@ -19,7 +19,7 @@ const NO_ID = '00000000-0000-0000-0000-000000000000'
 
 type Decisions = Record<string, boolean>
 
-async function installRules(stage: Stage, random: Prng): Promise<void> {
+async function installRules(stage: Fixture, random: Prng): Promise<void> {
   const pick = <T>(...values: T[]): T => values[random.below(values.length)] as T
   const principals = [
     ...[...USERS, '*'].map((name) => `User:${name}`),
@@ -110,7 +110,7 @@ it.each(ROUNDS > 1 ? [false, true] : [false])(
   async (allowsIfNoAcl) => {
     const keys = Object.fromEntries(USERS.map((user) => [user, []]))
     const settings = { 'allow.everyone.if.no.acl.found': String(allowsIfNoAcl) }
-    const stage = await openStage({ users: USERS, keys, settings })
+    const stage = await openFixture({ users: USERS, keys, settings })
     onTestFinished(() => stage.close())
     const doors = { broker: stage.builtIn, gateway: stage.gateway(), worker: await stage.worker() }
     const create = (name: string): Promise<number> =>

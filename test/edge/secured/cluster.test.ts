@@ -9,10 +9,10 @@ import { startBroker } from '../../../src/main.ts'
 import { POLICY_HEARTBEAT_MS } from '../../../src/security/gateway-policy.ts'
 import { newestSnapshot } from '../../../src/tier/bucket/snapshot.ts'
 import { openBroker } from '../../broker/harness.ts'
-import { ADMIN, basic, openStage, ports, statusOf } from './stage.ts'
+import { ADMIN, basic, openFixture, ports, statusOf } from './stage.ts'
 
 it('a gateway discovers secured brokers and gets the policy from any of them', async () => {
-  const stage = await openStage({
+  const stage = await openFixture({
     users: ['alice'],
     settings: { 'internal.listen': '127.0.0.1:0' },
   })

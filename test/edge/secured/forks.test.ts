@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { producerOf, recordsOf, type Created } from '../../../edge/streams/log/entries.ts'
 import { build } from '../../record/support.ts'
-import { ADMIN, key, openStage, ports, statusOf } from './stage.ts'
+import { ADMIN, key, openFixture, ports, statusOf } from './stage.ts'
 
 it.each([
   ['', 'payments'],
@@ -12,7 +12,7 @@ it.each([
   'a forged fork reveals nothing, with authorizer "%s" and source %j',
   async (authorizer, topic) => {
     const keys = { owner: ['read', 'write', 'admin'].map((action) => `${action}:stream.own*`) }
-    const stage = await openStage({ keys, settings: { 'authorizer.class.name': authorizer } })
+    const stage = await openFixture({ keys, settings: { 'authorizer.class.name': authorizer } })
     onTestFinished(() => stage.close())
     if (authorizer !== '') {
       const denies = ['payments', 'stream.root'].map((resourceName) => ({

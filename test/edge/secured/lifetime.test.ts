@@ -16,18 +16,18 @@ import {
   basic,
   bearer,
   key,
-  openStage,
+  openFixture,
   passwordOf,
   ports,
   statusOf,
 } from './stage.ts'
-import type { Credentials, Door, Stage } from './stage.ts'
+import type { Credentials, Door, Fixture } from './stage.ts'
 
 const PLACES = ['broker', 'gateway', 'worker'] as const
 const READ = 'GET /v1/topics/orders/partitions/0/records?limit=1'
 const WRITE = 'POST /v1/topics/orders/records'
 const POLL = { timeout: 20_000 }
-let stage: Stage
+let stage: Fixture
 let doors: Record<(typeof PLACES)[number], Door>
 
 beforeAll(async () => {
@@ -38,7 +38,7 @@ beforeAll(async () => {
   ]
   const keys = { robot: ['read:*', 'write:*'] }
   const settings = { 'audit.log.enable': 'true', 'delegation.token.secret.key': 't'.repeat(32) }
-  stage = await openStage({ users, keys, settings })
+  stage = await openFixture({ users, keys, settings })
   await stage.add(
     ...users.map((user) => ({ principal: `User:${user}`, resourceName: '*', operation: 2 })),
   )

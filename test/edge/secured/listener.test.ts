@@ -18,11 +18,11 @@ import {
   doorOf,
   key,
   keyOf,
-  openStage,
+  openFixture,
   passwordOf,
   securedSettings,
   statusOf,
-  type Stage,
+  type Fixture,
 } from './stage.ts'
 
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 60_000 })
@@ -65,7 +65,7 @@ it('SASL, ACLs or an auth file alone secure HTTP', async () => {
 })
 
 it('anonymous clients get the ACLs of User:ANONYMOUS, if they are allowed', async () => {
-  const stage = await openStage({ settings: { 'http.anonymous.allow': 'true' } })
+  const stage = await openFixture({ settings: { 'http.anonymous.allow': 'true' } })
   onTestFinished(() => stage.close())
   await statusOf(stage.builtIn(ADMIN, 'PUT /v1/topics/orders'))
   await stage.add({ principal: 'User:ANONYMOUS' })
@@ -81,7 +81,7 @@ it('anonymous clients get the ACLs of User:ANONYMOUS, if they are allowed', asyn
 })
 
 it('a gateway with credentials serves only its keys until the cluster is secured', async () => {
-  const stage = await openStage({ keys: { robot: ['read:*'] } })
+  const stage = await openFixture({ keys: { robot: ['read:*'] } })
   const open = await startBroker({ memory: true })
   onTestFinished(() => stage.close().finally(() => open.close()))
   const door = stage.gateway({ store: null, brokers: [`http://127.0.0.1:${open.http.port}`] })
@@ -90,7 +90,7 @@ it('a gateway with credentials serves only its keys until the cluster is secured
 })
 
 describe('over HTTPS', () => {
-  let stage: Stage
+  let stage: Fixture
   let url: string
   beforeAll(async () => {
     for (const name of ['ca', 'other']) await makeCertificate(folder, name)
@@ -103,7 +103,7 @@ describe('over HTTPS', () => {
       'listener.name.http.ssl.client.auth': 'requested',
       'ssl.principal.mapping.rules': 'RULE:^CN=(.*)$/$1/',
     }
-    stage = await openStage({ settings, keys: { gateway: [] } })
+    stage = await openFixture({ settings, keys: { gateway: [] } })
     url = stage.url.replace('http', 'https')
   })
   afterAll(() => stage.close())

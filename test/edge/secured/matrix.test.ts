@@ -8,8 +8,8 @@ import { Operation } from '../../../src/security/acl/acl.ts'
 import type { BrokerSecurity } from '../../../src/security/gateway-policy.ts'
 import type { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { openGateway } from '../support.ts'
-import { ADMIN, basic, bearer, key, openStage, ports, statusOf } from './stage.ts'
-import type { Credentials, Door, Stage } from './stage.ts'
+import { ADMIN, basic, bearer, key, openFixture, ports, statusOf } from './stage.ts'
+import type { Credentials, Door, Fixture } from './stage.ts'
 
 const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALTER_CONFIGS, ALL } = Operation
 const [TOPIC, GROUP, CLUSTER] = [2, 3, 4]
@@ -234,11 +234,11 @@ const WITHOUT_DATA = [
   '/metrics',
 ].map((path) => `ALL ${path}`)
 
-let stage: Stage
+let stage: Fixture
 const principals = new Map<string, Credentials>(Object.entries(STRANGERS))
 
 beforeAll(async () => {
-  stage = await openStage({ users: Object.keys(USERS), keys: KEYS })
+  stage = await openFixture({ users: Object.keys(USERS), keys: KEYS })
   await stage.add(
     ...Object.entries(USERS).flatMap(([user, rights]) =>
       rights.map(([resourceType, operation]) => {

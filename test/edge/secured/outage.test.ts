@@ -5,14 +5,14 @@ import { STALE_MS } from '../../../edge/policy/policy-cache.ts'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import { must } from '../../../src/base/assert.ts'
 import { listSnapshots, newestSnapshot, putSnapshot } from '../../../src/tier/bucket/snapshot.ts'
-import { ADMIN, basic, key, openStage, ports, statusOf, type Stage } from './stage.ts'
+import { ADMIN, basic, key, openFixture, ports, statusOf, type Fixture } from './stage.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 
 const READ = 'GET /v1/topics/orders/partitions/0'
 const WRITE = 'POST /v1/topics/orders/records?mode=intake'
 const DENY = { principal: 'User:robot', operation: 2, permission: 2 }
-let stage: Stage
+let stage: Fixture
 let isDown = false
 
 const brokerFetch: Fetch = (url, init) =>
@@ -27,7 +27,7 @@ const errors = (): string => stage.lines.map((line) => line['error']).join()
 beforeEach(async () => {
   isDown = false
   const keys = { robot: ['read:*', 'write:*'], alice: [], bob: [] }
-  stage = await openStage({
+  stage = await openFixture({
     users: ['alice'],
     keys,
     settings: { 'audit.log.enable': 'true', 'intake.check.interval.ms': '100' },

@@ -1,12 +1,12 @@
 // Checks the rights and quotas of queues, at a broker and at a gateway.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, openStage, statusOf, type Door, type Stage } from './stage.ts'
+import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './stage.ts'
 
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
-  stage = await openStage({ users: ['near', 'far'] })
+  stage = await openFixture({ users: ['near', 'far'] })
 }, 60_000)
 afterAll(() => stage.close())
 

@@ -7,14 +7,14 @@ import { Operation, Permission } from '../../../src/security/acl/acl.ts'
 import { runCli } from '../../cli/harness.ts'
 import { avro } from '../../services/schemas/registry/support.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, authWith, basic, key, openStage, passwordOf, statusOf } from './stage.ts'
-import type { Door, Stage } from './stage.ts'
+import { ADMIN, authWith, basic, key, openFixture, passwordOf, statusOf } from './stage.ts'
+import type { Door, Fixture } from './stage.ts'
 
 const { READ, WRITE, ALL } = Operation
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
-  stage = await openStage({
+  stage = await openFixture({
     users: ['near', 'far', 'most'],
     settings: { 'audit.log.enable': 'true' },
   })

@@ -133,7 +133,7 @@ export const GATEWAY_ALTERS = {
   operation: Operation.ALTER,
 }
 
-export interface StageOptions {
+export interface FixtureOptions {
   /** Users besides `admin`, a super user, and `gateway`, a trusted gateway. */
   readonly users?: readonly string[]
   readonly keys?: Readonly<Record<string, readonly string[]>>
@@ -141,7 +141,7 @@ export interface StageOptions {
 }
 
 /** Writes a secured broker's files to `folder`. */
-export async function securedSettings(folder: string, { users = [], keys = {} }: StageOptions) {
+export async function securedSettings(folder: string, { users = [], keys = {} }: FixtureOptions) {
   const write = (name: string, text: string): string => {
     fs.writeFileSync(join(folder, name), text)
     return join(folder, name)
@@ -169,7 +169,7 @@ export async function securedSettings(folder: string, { users = [], keys = {} }:
   return { settings, issuer, write }
 }
 
-export async function openStage(options: StageOptions) {
+export async function openFixture(options: FixtureOptions) {
   const folder = newFolder('store-secured')
   const { settings, issuer, write } = await securedSettings(folder, options)
   const broker = await startBroker({
@@ -247,4 +247,4 @@ export async function openStage(options: StageOptions) {
   }
 }
 
-export type Stage = Awaited<ReturnType<typeof openStage>>
+export type Fixture = Awaited<ReturnType<typeof openFixture>>

@@ -6,14 +6,23 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, bearer, keyOf, openStage, statusOf, type Door, type Stage } from './stage.ts'
+import {
+  ADMIN,
+  basic,
+  bearer,
+  keyOf,
+  openFixture,
+  statusOf,
+  type Door,
+  type Fixture,
+} from './stage.ts'
 
 const { READ, WRITE, CREATE, ALTER_CONFIGS } = Operation
-let stage: Stage
+let stage: Fixture
 const others: RunningBroker[] = []
 
 beforeAll(async () => {
-  stage = await openStage({
+  stage = await openFixture({
     users: ['near', 'far'],
     keys: { reader: ['read:*'] },
     settings: { 'internal.listen': '127.0.0.1:0' },

@@ -2,14 +2,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, openStage, statusOf, type Door, type Stage } from './stage.ts'
+import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './stage.ts'
 
 const POST = 'POST /v1/transactions'
 const { READ, WRITE } = Operation
-let stage: Stage
+let stage: Fixture
 
 beforeAll(async () => {
-  stage = await openStage({ users: ['worker', 'broker', 'gateway2'] })
+  stage = await openFixture({ users: ['worker', 'broker', 'gateway2'] })
   for (const name of ['in', 'out', 'other'])
     await statusOf(stage.builtIn(ADMIN, `PUT /v1/topics/${name}`))
   await stage.add(

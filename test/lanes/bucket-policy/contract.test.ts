@@ -1,9 +1,9 @@
 // Runs the store contract on a versioned bucket, with only the broker's IAM policy.
 import { objectStoreContract } from '../../contract/object-store.ts'
 import { openOverFetch } from '../../stores/over-fetch.ts'
-import { serverRig } from '../../stores/rig.ts'
+import { serverFixture } from '../../stores/rig.ts'
 
-objectStoreContract('openS3Store() under the policy', () => serverRig('versitygw-iam'))
+objectStoreContract('openS3Store() under the policy', () => serverFixture('versitygw-iam'))
 objectStoreContract('openFetchS3Store() under the policy', () =>
-  serverRig('versitygw-iam', openOverFetch),
+  serverFixture('versitygw-iam', openOverFetch),
 )

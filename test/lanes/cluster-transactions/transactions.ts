@@ -11,7 +11,7 @@ import { History } from '../../history/history.ts'
 import { SimClient } from '../../simulator/client.ts'
 import { pick, sample } from '../../simulator/plan.ts'
 import { unpadded } from '../../simulator/workload/consumer.ts'
-import type { Stage, Target } from '../../simulator/workload/transactions/stage.ts'
+import type { Surroundings, Target } from '../../simulator/workload/transactions/stage.ts'
 import { TransactionWorkload } from '../../simulator/workload/transactions/workload.ts'
 import { untilNone } from '../../support/wait.ts'
 import { FileDamage } from '../cluster-damage/file-damage.ts'
@@ -93,7 +93,7 @@ async function createTargets(): Promise<Target[]> {
   })
 }
 
-function stageOf(targets: readonly Target[]): Stage {
+function stageOf(targets: readonly Target[]): Surroundings {
   const [network, clock, own] = [createNetwork(), createClock(), prng.fork()]
   return {
     prng: own,

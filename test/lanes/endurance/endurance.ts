@@ -18,7 +18,7 @@ import { startKafkaClients } from './load/kafka.ts'
 import { Load } from './load/load.ts'
 import { startRecordClients } from './load/records.ts'
 import { startTableClients } from './load/tables.ts'
-import { EAST, GATEWAYS, RESTORED, Site, WEST } from './site.ts'
+import { EAST, GATEWAYS, RESTORED, Fixture, WEST } from './site.ts'
 import { gaugesOf } from './watch/gauges.ts'
 import { hasGrown, levelsOf, type Sample } from './watch/levels.ts'
 import { plot } from './watch/plot.ts'
@@ -40,7 +40,7 @@ const { values } = parseArgs({
   },
 })
 const minutes = Number(values.minutes)
-const site = new Site(newFolder('endurance'))
+const site = new Fixture(newFolder('endurance'))
 const out = values.out ?? site.directory
 const faults = new Faults(
   site,

@@ -7,7 +7,7 @@ import { drawCorruption } from '../../simulator/faults/corruption.ts'
 import { pick, sample } from '../../simulator/plan.ts'
 import { untilNone } from '../../support/wait.ts'
 import { applyDamage, snapshotOf } from '../cluster-damage/file-damage.ts'
-import { EAST, GATEWAYS, WEST, WORKER, type Site } from './site.ts'
+import { EAST, GATEWAYS, WEST, WORKER, type Fixture } from './site.ts'
 
 /** The processes whose memory and descriptors must level off. */
 export const SURVIVORS: readonly string[] = ['east-3', 'gateway-2', WEST, WORKER]
@@ -48,13 +48,13 @@ export class Faults {
   readonly history: Fault[] = []
   /** Whether the survivors are spared from now on. */
   sparesSurvivors = false
-  readonly #site: Site
+  readonly #site: Fixture
   readonly #prng: Prng
   readonly #outageMsMax: number
   readonly #kinds: readonly Kind[]
   #deck: Kind[]
 
-  constructor(site: Site, prng: Prng, outageMsMax: number, kinds: readonly Kind[]) {
+  constructor(site: Fixture, prng: Prng, outageMsMax: number, kinds: readonly Kind[]) {
     this.#kinds = kinds
     this.#deck = [...kinds]
     this.#site = site
@@ -124,7 +124,7 @@ export class Faults {
     this.#site.signal(name, 'SIGCONT')
   }
 
-  async #rule(rule: Site['proxy']['rule']): Promise<void> {
+  async #rule(rule: Fixture['proxy']['rule']): Promise<void> {
     const { proxy } = this.#site
     const forward = proxy.rule
     proxy.rule = rule

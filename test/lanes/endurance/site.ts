@@ -77,7 +77,7 @@ const SETTINGS = {
 export type Region = 'east' | 'west'
 
 /** The running site. All its files are in one directory. */
-export class Site {
+export class Fixture {
   readonly directory: string
   readonly password: string = randomUUID()
   /** The directory that holds the objects of both regions. */

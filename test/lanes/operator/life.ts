@@ -23,7 +23,7 @@ import {
   download,
 } from './stage.ts'
 import { untilPasses, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
-import { field, isSkipped, startsReleased, startStage, STRIMZI, underKills } from './stage.ts'
+import { field, isSkipped, startsReleased, startFixture, STRIMZI, underKills } from './stage.ts'
 
 const [, example = ''] =
   /```yaml cluster\n([^`]+)/.exec(readFileSync('docs/deploy/operator.md', 'utf8')) ?? []
@@ -373,7 +373,7 @@ async function restoreBucket(): Promise<void> {
 }
 
 await frame.run(async () => {
-  kubelet = await startStage()
+  kubelet = await startFixture()
   kubelet.beforeSignal = async (name) => {
     if (isEnding) return
     const id = name.replace('stratalog-', '')

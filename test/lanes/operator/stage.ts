@@ -172,7 +172,7 @@ export async function installOperator(values: string, isReleased = false): Promi
 }
 
 /** Starts Kubernetes, and an operator that is limited to the lane's namespace. */
-export async function startStage(): Promise<Kubelet> {
+export async function startFixture(): Promise<Kubelet> {
   await startDns()
   const [kubelet] = await Promise.all([buildImages(), prepareKubernetes()])
   kubelet.restarts = (name) => name.startsWith('operator')

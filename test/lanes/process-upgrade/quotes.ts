@@ -2,10 +2,14 @@
 // the inherited steps have been retired.
 import { deepStrictEqual } from 'node:assert'
 import type * as Library from '../../../src/process/process.ts'
-import type { Site } from './site.ts'
+import type { Fixture } from './site.ts'
 
 /** Runs three programs in turn, each on one part of the input. The roots are checkouts. */
-export async function retireInherited(site: Site, oldRoot: string, newRoot: string): Promise<void> {
+export async function retireInherited(
+  site: Fixture,
+  oldRoot: string,
+  newRoot: string,
+): Promise<void> {
   const { name, url } = site
   const totals = new Map<string | null, number>()
   const run = async (root: string, steps: string[], retired: string[] = []): Promise<void> => {

@@ -51,7 +51,7 @@ export interface Worker {
 }
 
 /** A processor and its topics, whose names all start with `name`. */
-export class Site {
+export class Fixture {
   readonly name: string
   readonly url: string
   readonly #log: Log

@@ -7,7 +7,7 @@ import { shuffleTopicOf } from '../../../src/process/runtime/layout.ts'
 import { Brokers, internalOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 import { retireInherited } from './quotes.ts'
-import { Site, type Results, type Worker } from './site.ts'
+import { Fixture, type Results, type Worker } from './site.ts'
 
 interface Scenario {
   readonly mode: 'run' | 'step'
@@ -28,20 +28,21 @@ const ADDS = /count\(regrouped\) adds each update/
 const brokers = new Brokers(2)
 const [OLD, NEW] = [join(brokers.directory, 'release'), resolve('.')]
 
-async function siteOf(name: string, broker: number): Promise<Site> {
-  const site = new Site(name, `http://${addressOf(broker)}:8080`, (text) => brokers.note(text))
+async function siteOf(name: string, broker: number): Promise<Fixture> {
+  const site = new Fixture(name, `http://${addressOf(broker)}:8080`, (text) => brokers.note(text))
   await site.create()
   await site.write(0)
   return site
 }
 
-const diskOf = (site: Site, disk: number): string => join(brokers.directory, `${site.name}${disk}`)
+const diskOf = (site: Fixture, disk: number): string =>
+  join(brokers.directory, `${site.name}${disk}`)
 
 /** The input arrives while it runs, so no partition may become idle. */
-const startOld = (site: Site, disk: number): Worker =>
+const startOld = (site: Fixture, disk: number): Worker =>
   site.start(OLD, 'run', { idleMs: 3_600_000, stateDir: diskOf(site, disk) })
 
-const warning = (site: Site, { messages }: Worker, pattern: RegExp): Promise<void> =>
+const warning = (site: Fixture, { messages }: Worker, pattern: RegExp): Promise<void> =>
   site.wait('a warning', () => (messages.some((text) => pattern.test(text)) ? [] : [pattern]))
 
 async function uninterrupted(): Promise<Results> {
@@ -60,7 +61,7 @@ async function uninterrupted(): Promise<Results> {
 }
 
 /** Stalls the table, and then two tasks' messages. The other tasks go on sending to them. */
-async function congest(site: Site, workers: readonly Worker[]): Promise<void> {
+async function congest(site: Fixture, workers: readonly Worker[]): Promise<void> {
   await site.rest(workers.length)
   for (const worker of workers) await worker.stall(`${site.name}-customers`)
   await site.write(1)
@@ -73,7 +74,7 @@ async function congest(site: Site, workers: readonly Worker[]): Promise<void> {
 }
 
 /** Returns the kinds of unfinished work that the processor does not have. */
-async function lacking(site: Site): Promise<string[]> {
+async function lacking(site: Fixture): Promise<string[]> {
   const [steps, keys] = [await site.underWay(), await site.stateKeys()]
   const sent = ['totals', 'regrouped', 'windows', 'paid', 'billed', 'reminders', 'quoted']
   const stored = [

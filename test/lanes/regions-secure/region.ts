@@ -5,13 +5,13 @@ import { openSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
-import { Stage } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/stage.ts'
 
 /** The options of a wait for a link. */
 export const PATIENT = { timeout: 90_000, interval: 200 }
 
 /** A cluster of one broker. */
-export type Region = Stage & {
+export type Region = SecureFixture & {
   launch(): Promise<void>
   kill(): Promise<void>
   status(): Promise<LinkStatus>
@@ -22,7 +22,7 @@ export type Region = Stage & {
 
 /** Starts a cluster that ends with the current test. */
 export async function openRegion(): Promise<Region> {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   let child: ChildProcess | null = null
   const status = async (): Promise<LinkStatus> =>
     JSON.parse(await stage.ok('link status dr --json')) as LinkStatus

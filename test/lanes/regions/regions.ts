@@ -12,7 +12,7 @@ import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { pick } from '../../simulator/plan.ts'
 import { Drill } from '../../simulator/regions/drill.ts'
 import { drawPlan } from '../../simulator/regions/plan.ts'
-import { LINK, type Host, type Region, type World } from '../../simulator/regions/world.ts'
+import { LINK, type Host, type Region, type RegionsFixture } from '../../simulator/regions/world.ts'
 import type { Scale } from '../../simulator/restore/layout.ts'
 import { Brokers, internalOf, kafkaOf } from '../cluster/brokers.ts'
 import { addressOf, direct } from '../cluster/network.ts'
@@ -97,7 +97,7 @@ function regionOf(name: string): Region {
 }
 
 await brokers.run(async () => {
-  const world: World = {
+  const world: RegionsFixture = {
     regions: [regionOf('east'), regionOf('west')],
     block: (from, to, isBlocked) => direct([Number(from.name)], [Number(to.name)], isBlocked),
     note: (text) => brokers.note(text),

@@ -12,7 +12,7 @@ import type { Prng } from '../../../src/base/prng.ts'
 import { peerFlags } from '../../interop/peers.ts'
 import { pick } from '../../simulator/plan.ts'
 import { Unavailable, persist } from '../../simulator/restore/site.ts'
-import type { Http, KafkaProducer, Restore, RestoreSite } from '../../simulator/restore/site.ts'
+import type { Http, KafkaProducer, Restore, RestoreFixture } from '../../simulator/restore/site.ts'
 import { freePort } from '../../interop/ports.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
 import { BrokerProcess } from '../support/durability.ts'
@@ -94,7 +94,7 @@ export async function withGateway<T>(
 }
 
 /** The processes of one round. All their files are in one directory. */
-export class Processes implements RestoreSite {
+export class Processes implements RestoreFixture {
   readonly prng: Prng
   readonly patienceMs = 60_000
   /** A busy machine delays uploads, so only the simulation checks the age of a cut. */

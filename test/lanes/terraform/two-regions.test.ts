@@ -7,12 +7,12 @@ import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
-import { Stage } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/stage.ts'
 
 const README = readFileSync('terraform/examples/aws-two-regions/README.md', 'utf8')
 const PATIENT = { timeout: 120_000, interval: 200 }
 
-async function caughtUp(target: Stage): Promise<void> {
+async function caughtUp(target: SecureFixture): Promise<void> {
   const sinceMs = Date.now()
   const cutMs = async (): Promise<number> => {
     const askedMs = Date.now()
@@ -23,7 +23,7 @@ async function caughtUp(target: Stage): Promise<void> {
 }
 
 test("A user's client follows the README's failover and comes back", async () => {
-  const [desk, main, standby] = [new Stage(), new Stage(), new Stage()]
+  const [desk, main, standby] = [new SecureFixture(), new SecureFixture(), new SecureFixture()]
   for (const stage of [desk, main, standby]) onTestFinished(() => stage.close())
   mkdirSync(desk.path('secure'))
   for (const [name, region] of Object.entries({ main, standby })) {
@@ -42,9 +42,9 @@ test("A user's client follows the README's failover and comes back", async () =>
     'secure/billing.yaml',
     'user: billing\npassword-file: billing.password\ntls-ca: both.crt',
   )
-  const billing = ({ port }: Stage): string =>
+  const billing = ({ port }: SecureFixture): string =>
     `--profile ~/secure/billing.yaml --bootstrap 127.0.0.1:${port}`
-  const write = (region: Stage, value: string): Promise<string> =>
+  const write = (region: SecureFixture, value: string): Promise<string> =>
     desk.ok(`produce orders ${billing(region)}`, { input: [`${value}\n`] })
 
   await main.ok('topic create orders --partitions 1')

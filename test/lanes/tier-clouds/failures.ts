@@ -24,7 +24,7 @@ import {
   waitUntilVerified,
   createTopic,
   runOrThrow,
-  Stage,
+  Fixture,
   stopCleanly,
   type Environment,
   type BucketAccess,
@@ -42,7 +42,7 @@ const OBSERVE_MS = 3_000
 const [, , storeName = 'azurite', wanted = ''] = process.argv
 const name = storeName as StoreServerName
 const isS3 = name !== 'azurite' && name !== 'fake-gcs-server'
-const stage = await Stage.open(name)
+const stage = await Fixture.open(name)
 const box = new Middlebox(Number(endpointOf(stage.server).port))
 
 /** The same bucket through the middlebox. */

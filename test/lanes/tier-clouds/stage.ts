@@ -73,7 +73,7 @@ export async function runOrThrow(
 }
 
 /** One store server, everything that runs against it, and one directory for all their data. */
-export class Stage {
+export class Fixture {
   readonly name: StoreServerName
   readonly server: StoreServer
   readonly directory: string
@@ -86,8 +86,8 @@ export class Stage {
   }
 
   /** Starts the store server. The stage closes itself on SIGTERM and SIGINT. */
-  static async open(name: StoreServerName): Promise<Stage> {
-    const stage = new Stage(name, await startStoreServer(name))
+  static async open(name: StoreServerName): Promise<Fixture> {
+    const stage = new Fixture(name, await startStoreServer(name))
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {
       process.once(signal, () => void stage.close().finally(() => process.exit(1)))
     }

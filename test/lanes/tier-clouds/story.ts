@@ -19,7 +19,7 @@ import {
   metric,
   patience,
   runOrThrow,
-  Stage,
+  Fixture,
   stopCleanly,
   verifyBucket,
   type ArchivedPartition,
@@ -42,7 +42,7 @@ const SETTINGS = {
 }
 
 const begun = performance.now()
-const stage = await Stage.open(name)
+const stage = await Fixture.open(name)
 const place = stage.place()
 
 /** Runs a step that later steps depend on. */

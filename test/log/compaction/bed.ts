@@ -19,7 +19,7 @@ import type { Scheduler } from '../../sim/clock.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { build, readAll, utf8 } from '../../record/support.ts'
 import { crypto } from '../batches.ts'
-import { Harness, Model, partition, settings, TINY } from '../store-harness.ts'
+import { LogFixture, Model, partition, settings, TINY } from '../store-harness.ts'
 
 /** The Cleaner's dependencies in these tests. */
 export const cleanerTools = { crypto, compression: createCompression() }
@@ -72,19 +72,19 @@ export const recordsOf = (bytes: Uint8Array): DecodedRecord[] =>
   split(bytes).flatMap((batch) => readAll(batch).map(seen))
 
 /** One compacted partition. */
-export class CompactedBed {
-  readonly harness: Harness
+export class CompactedFixture {
+  readonly harness: LogFixture
   /** Everything that was ever appended. */
   readonly all: DecodedRecord[]
 
-  private constructor(harness: Harness, all: DecodedRecord[] = []) {
+  private constructor(harness: LogFixture, all: DecodedRecord[] = []) {
     this.harness = harness
     this.all = all
   }
 
-  static async fresh(logSettings: LogSettings = compacted()): Promise<CompactedBed> {
-    const harness = await Harness.fresh({ settings: [logSettings] })
-    return new CompactedBed(harness)
+  static async fresh(logSettings: LogSettings = compacted()): Promise<CompactedFixture> {
+    const harness = await LogFixture.fresh({ settings: [logSettings] })
+    return new CompactedFixture(harness)
   }
 
   /** Opens a store on `disk`, expecting the records of an earlier fixture. */
@@ -93,9 +93,9 @@ export class CompactedBed {
     logSettings: LogSettings,
     all: DecodedRecord[],
     clean = false,
-  ): Promise<CompactedBed> {
-    const harness = await Harness.open(at, [new Model(0, logSettings)], TINY, clean)
-    return new CompactedBed(harness, all)
+  ): Promise<CompactedFixture> {
+    const harness = await LogFixture.open(at, [new Model(0, logSettings)], TINY, clean)
+    return new CompactedFixture(harness, all)
   }
 
   get log(): PartitionLog {

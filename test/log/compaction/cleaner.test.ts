@@ -11,14 +11,14 @@ import { CODECS } from '../../../src/ports/compression.ts'
 import * as header from '../../../src/record/header.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { crypto, joined, MemoryFile } from '../batches.ts'
-import { CompactedBed, runToEnd, cleanerTools, compacted, recordsOf, split } from './bed.ts'
+import { CompactedFixture, runToEnd, cleanerTools, compacted, recordsOf, split } from './bed.ts'
 
 /** Offsets that can be read. */
-const offsets = async (bed: CompactedBed): Promise<number[]> =>
+const offsets = async (bed: CompactedFixture): Promise<number[]> =>
   (await bed.records()).map((record) => record.offset)
 
 /** Sealed segments of one batch each that all write the same keys. */
-async function fill(bed: CompactedBed, count: number, keys = ['a', 'b', 'c']): Promise<void> {
+async function fill(bed: CompactedFixture, count: number, keys = ['a', 'b', 'c']): Promise<void> {
   for (let i = 0; i < count; i++) {
     bed.append(keys.map((key) => [key, `${key}${i}`.repeat(30)] as const))
     await bed.roll()
@@ -27,7 +27,7 @@ async function fill(bed: CompactedBed, count: number, keys = ['a', 'b', 'c']): P
 
 describe('Cleaner', () => {
   test.each(['a', 'b'])('refuses a copied record beyond its batch, before key %s', async (key) => {
-    const bed = await CompactedBed.fresh()
+    const bed = await CompactedFixture.fresh()
     const batch = build([{ timestampMs: 1, key: utf8('a'), value: utf8('old'), offsetDelta: 5 }])
     const view = new DataView(batch.buffer, batch.byteOffset)
     view.setInt32(header.Field.lastOffsetDelta, 0)
@@ -45,7 +45,7 @@ describe('Cleaner', () => {
     { times: [0, -FAR_MS, 5], value: utf8('value'), deleteRetentionMs: 1000 },
   ])('keeps the times $times readable, however far their new base', async (shape) => {
     const { times, value, deleteRetentionMs } = shape
-    const bed = await CompactedBed.fresh(compacted({}, { deleteRetentionMs }))
+    const bed = await CompactedFixture.fresh(compacted({}, { deleteRetentionMs }))
     const records = times.map((timestampMs, at) => ({ timestampMs, key: utf8(`${at}`), value }))
     bed.log.append(build(records), 1)
     for (const round of ['first', 'second']) {
@@ -58,7 +58,7 @@ describe('Cleaner', () => {
   })
 
   test('keeps the last record of each key, with its offset and time [D1]', async () => {
-    const bed = await CompactedBed.fresh()
+    const bed = await CompactedFixture.fresh()
     bed.append([
       ['a', '1'],
       ['b', '1'],
@@ -86,7 +86,7 @@ describe('Cleaner', () => {
   })
 
   test('gives the next batch for an offset in a hole, also at a segment end [F12]', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 100 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 100 }))
     for (let i = 0; i < 6; i++) {
       bed.append([['k', `${i}`]])
       await bed.roll()
@@ -102,7 +102,7 @@ describe('Cleaner', () => {
   })
 
   test('advances readers to the end offset past removed records [F12]', async () => {
-    const bed = await CompactedBed.fresh()
+    const bed = await CompactedFixture.fresh()
     bed.append([['a', '1']])
     bed.append([
       [null, 'from before the policy'],
@@ -121,7 +121,7 @@ describe('Cleaner', () => {
   })
 
   test('puts small neighbours into one file that verifies, over a restart too', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 2_000 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 2_000 }))
     await fill(bed, 9, ['a', 'b', 'c', 'd', 'e'])
     bed.append([['active', '1']])
     await bed.compact()
@@ -136,14 +136,14 @@ describe('Cleaner', () => {
     await bed.harness.close()
     const { scheduler } = bed.harness
     const { settings } = bed.log
-    const again = await CompactedBed.on({ scheduler, disk: bed.disk }, settings, bed.all, true)
+    const again = await CompactedFixture.on({ scheduler, disk: bed.disk }, settings, bed.all, true)
     expect(await again.bytes()).toEqual(before)
     expect(again.plan()).toMatchObject({ firstDirty: 45, dirtyRatio: 0 })
     await again.harness.close()
   })
 
   test('stops when the map is full and resumes there in the next round', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 1 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 1 }))
     const keys = Array.from({ length: 10 }, (_, i) => `k${i}`)
     bed.append([['x6', 'old']])
     await fill(bed, 6, keys)
@@ -160,7 +160,7 @@ describe('Cleaner', () => {
   })
 
   test('skips journal frames of a segment that was merged into another', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 2_000 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 2_000 }))
     await fill(bed, 4)
     await bed.compact()
     expect(bed.log.segments).toHaveLength(2)
@@ -170,14 +170,14 @@ describe('Cleaner', () => {
     bed.harness.clock.kill()
     const { scheduler } = bed.harness
     for (const image of bed.disk.crashImages(3)) {
-      const again = await CompactedBed.on({ scheduler, disk: image }, bed.log.settings, bed.all)
+      const again = await CompactedFixture.on({ scheduler, disk: image }, bed.log.settings, bed.all)
       expect(await offsets(again)).toEqual([9, 10, 11, 12])
       await again.harness.close()
     }
   })
 
   test('keeps the last batch of a producer so that its sequence continues', async () => {
-    const bed = await CompactedBed.fresh()
+    const bed = await CompactedFixture.fresh()
     const producer = { producerId: 7, producerEpoch: 0 }
     bed.append([['a', '1']], { ...producer, baseSequence: 0 })
     bed.append([['a', '2']], { ...producer, baseSequence: 1 })
@@ -202,7 +202,7 @@ describe('Cleaner', () => {
   })
 
   test('keeps the lineage and the latest epoch after its batches are removed', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 160 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 160 }))
     const epochs = [1, 1, 2, 3, 3, 3]
     for (const [i, epoch] of epochs.entries()) {
       if (epoch !== epochs[i - 1]) bed.harness.startEpoch(0)
@@ -218,7 +218,7 @@ describe('Cleaner', () => {
     await bed.harness.close()
     const { scheduler } = bed.harness
     const { settings } = bed.log
-    const again = await CompactedBed.on({ scheduler, disk: bed.disk }, settings, bed.all, true)
+    const again = await CompactedFixture.on({ scheduler, disk: bed.disk }, settings, bed.all, true)
     expect(again.log.state.lineage.entries()).toEqual(before)
     await again.harness.close()
   })
@@ -226,12 +226,17 @@ describe('Cleaner', () => {
   test.each([true, false])(
     'completes reads of a replaced file and serves no stale data afterwards (cold %s)',
     async (cold) => {
-      const bed = await CompactedBed.fresh(compacted({ segmentBytes: 1_500 }))
+      const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 1_500 }))
       await fill(bed, 12)
       await bed.harness.close()
       const { scheduler } = bed.harness
       const { settings } = bed.log
-      const again = await CompactedBed.on({ scheduler, disk: bed.disk }, settings, bed.all, true)
+      const again = await CompactedFixture.on(
+        { scheduler, disk: bed.disk },
+        settings,
+        bed.all,
+        true,
+      )
       const { log, harness } = again
       const job = again.job()
       let isDone = false
@@ -272,7 +277,7 @@ describe('Cleaner', () => {
 
   test('tolerates retention deleting its source segments at any step', async () => {
     for (let delay = 0; delay < 40; delay++) {
-      const bed = await CompactedBed.fresh(compacted({ segmentBytes: 700 }))
+      const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 700 }))
       await fill(bed, 6)
       const job = bed.job()
       const working = runToEnd(job).catch(() => undefined)
@@ -289,7 +294,7 @@ describe('Cleaner', () => {
   })
 
   test('finds records by time as before [D1]', async () => {
-    const bed = await CompactedBed.fresh(compacted({ segmentBytes: 300 }))
+    const bed = await CompactedFixture.fresh(compacted({ segmentBytes: 300 }))
     for (let i = 0; i < 9; i++) {
       bed.append([[`k${i % 3}`, `${i}`.repeat(50)]], { timestampMs: 10_000 + i })
       await bed.roll()
@@ -314,7 +319,7 @@ describe('Cleaner', () => {
         { segmentBytes: 500 + prng.below(3_000) },
         { deleteRetentionMs: prng.below(200) },
       )
-      const bed = await CompactedBed.fresh(logSettings)
+      const bed = await CompactedFixture.fresh(logSettings)
       let rounds = 0
       for (let i = 0; i < 80; i++) {
         const pairs = Array.from({ length: 1 + prng.below(6) }, () => {
@@ -336,7 +341,7 @@ describe('Cleaner', () => {
   })
 
   test('stops at an open transaction', async () => {
-    const bed = await CompactedBed.fresh()
+    const bed = await CompactedFixture.fresh()
     bed.append([['a', '1']], {
       transactional: true,
       producerId: 1,

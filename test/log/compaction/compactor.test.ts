@@ -5,18 +5,20 @@ import type { Compactor } from '../../../src/log/compaction/compactor.ts'
 import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import type { DiskCall } from '../../sim/disk-faults.ts'
 import { partition } from '../store-harness.ts'
-import { CompactedBed, compacted } from './bed.ts'
+import { CompactedFixture, compacted } from './bed.ts'
 
-const open: { bed: CompactedBed; compactor: Compactor }[] = []
+const open: { bed: CompactedFixture; compactor: Compactor }[] = []
 
-async function begin(...args: Parameters<typeof CompactedBed.fresh>): Promise<CompactedBed> {
-  const bed = await CompactedBed.fresh(...args)
+async function begin(
+  ...args: Parameters<typeof CompactedFixture.fresh>
+): Promise<CompactedFixture> {
+  const bed = await CompactedFixture.fresh(...args)
   return bed
 }
 
 function start(
-  bed: CompactedBed,
-  change: Parameters<CompactedBed['compactor']>[0] = {},
+  bed: CompactedFixture,
+  change: Parameters<CompactedFixture['compactor']>[0] = {},
 ): Compactor {
   const compactor = bed.compactor(change)
   open.push({ bed, compactor })
@@ -34,14 +36,14 @@ afterEach(async () => {
 })
 
 /** Sealed segments of one batch each that all write the same three keys. */
-async function fill(bed: CompactedBed, count: number): Promise<void> {
+async function fill(bed: CompactedFixture, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     bed.append(['a', 'b', 'c'].map((key) => [key, `${key}${i}`.repeat(30)] as const))
     await bed.roll()
   }
 }
 
-const count = (bed: CompactedBed, event: string): number =>
+const count = (bed: CompactedFixture, event: string): number =>
   bed.harness.telemetry.events.filter((line) => line.endsWith(event)).length
 
 describe('Compactor', () => {
@@ -227,7 +229,11 @@ describe('Compactor', () => {
       bed.harness.clock.kill()
       const { scheduler } = bed.harness
       for (const image of bed.disk.crashImages(4)) {
-        const again = await CompactedBed.on({ scheduler, disk: image }, bed.log.settings, bed.all)
+        const again = await CompactedFixture.on(
+          { scheduler, disk: image },
+          bed.log.settings,
+          bed.all,
+        )
         await again.check(15)
         await again.harness.close()
       }

@@ -13,7 +13,7 @@ import { SimDisk } from '../../sim/disk.ts'
 import { MODES } from '../store-harness.ts'
 import type { ScenarioShape } from '../crash-checks.ts'
 import type { DecodedRecord } from './bed.ts'
-import { CompactedBed, checkOutcome, compacted } from './bed.ts'
+import { CompactedFixture, checkOutcome, compacted } from './bed.ts'
 
 /** Event counts, which show that a run exercised the code. */
 export interface CompactedCounts {
@@ -62,7 +62,7 @@ export async function runCompactionScenario(
   const known: Expected = { all: [], acked: 0, cleanEnd: 0, logStart: 0, logStartAsked: 0 }
   let disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
   for (let life = 0; life < shape.lives; life++) {
-    const bed = await CompactedBed.on({ scheduler, disk }, logSettings, known.all)
+    const bed = await CompactedFixture.on({ scheduler, disk }, logSettings, known.all)
     await act(bed, known, prng, shape.acts, counts)
     await scheduler.advance(0)
     known.acked = Math.max(known.acked, must(bed.harness.models[0], 'a model').acked)
@@ -87,7 +87,7 @@ export async function runCompactionScenario(
 }
 
 async function act(
-  bed: CompactedBed,
+  bed: CompactedFixture,
   known: Expected,
   prng: Prng,
   acts: number,
@@ -140,7 +140,7 @@ async function act(
   }
 }
 
-function append(bed: CompactedBed, prng: Prng): void {
+function append(bed: CompactedFixture, prng: Prng): void {
   const pairs = Array.from({ length: 1 + prng.below(4) }, () => {
     const key = prng.chance(0.03) ? null : `key ${prng.below(12)}`
     const value = prng.chance(0.15) ? null : `${prng.uint32()}`.repeat(1 + prng.below(20))
@@ -157,7 +157,7 @@ async function checkImage(
   counts: CompactedCounts,
   quiet = false,
 ): Promise<{ nextOffset: number; logStart: number; records: DecodedRecord[] }> {
-  const bed = await CompactedBed.on(at, logSettings, [...known.all])
+  const bed = await CompactedFixture.on(at, logSettings, [...known.all])
   const { log } = bed
   if (logSettings.ackAfter === 'fsync' && log.nextOffset < known.acked) {
     throw new Error(`It ends at ${log.nextOffset}, below ${known.acked}`)
@@ -191,7 +191,7 @@ async function checkImage(
     checkOutcome(whole, await bed.records(), { start: log.logStart, cleanEnd: plan.end })
     const before = await bed.bytes()
     await bed.harness.close()
-    const again = await CompactedBed.on(at, logSettings, whole, true)
+    const again = await CompactedFixture.on(at, logSettings, whole, true)
     if (Buffer.compare(before, await again.bytes()) !== 0) {
       throw new Error('A clean stop changes what is read')
     }

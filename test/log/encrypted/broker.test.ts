@@ -10,7 +10,7 @@ import { layoutOf } from '../../../src/log/encrypted/encrypted-disk.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
-import { Lab, batchOf, valuesIn } from '../../broker/harness.ts'
+import { BrokerFixture, batchOf, valuesIn } from '../../broker/harness.ts'
 import { createTopic, fetch, produce } from '../../broker/requests.ts'
 import { runCli } from '../../cli/harness.ts'
 import { GOLDEN, Golden } from '../../golden/release/golden.ts'
@@ -45,7 +45,7 @@ function foldersWith(root: string, text: string): Set<string | undefined> {
 }
 
 test('A master key hides old and new records and names, and dump reads them with it', async () => {
-  const lab = await Lab.disk()
+  const lab = await BrokerFixture.disk()
   onTestFinished(() => lab.close())
   onTestFinished(() => void vi.unstubAllEnvs())
   const root = must(lab.directory, 'directory')

@@ -7,7 +7,7 @@ import { layoutOf } from '../../../src/log/encrypted/encrypted-disk.ts'
 import { hasKeyHeader } from '../../../src/log/encrypted/file-keys.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
-import { Harness, TINY } from '../store-harness.ts'
+import { LogFixture, TINY } from '../store-harness.ts'
 import { diskEncryption } from './support.ts'
 
 const prng = new Prng(1)
@@ -32,8 +32,11 @@ function open(
 }
 
 /** A plaintext directory after a kill, with records in segments and in the journal. */
-async function killedDirectory(): Promise<Harness & { readonly disk: SimDisk }> {
-  const old = await Harness.fresh({ settings: [{ segmentBytes: 20_000 }], disk: { garbage: true } })
+async function killedDirectory(): Promise<LogFixture & { readonly disk: SimDisk }> {
+  const old = await LogFixture.fresh({
+    settings: [{ segmentBytes: 20_000 }],
+    disk: { garbage: true },
+  })
   const meta = JSON.stringify({ format: 1, clusterId: 'c', nodeId: 1, clean: false })
   await old.run(replaceFile(old.disk, 'meta.json', Buffer.from(meta), { durable: true }))
   for (let i = 0; i < 10; i++) {
@@ -46,10 +49,10 @@ async function killedDirectory(): Promise<Harness & { readonly disk: SimDisk }> 
 }
 
 /** Starts with `masters`, reads all records and stops. */
-async function verify(old: Harness, disk: SimDisk, masters: readonly number[]): Promise<void> {
+async function verify(old: LogFixture, disk: SimDisk, masters: readonly number[]): Promise<void> {
   const directory = await old.run(open(disk, masters))
   const at = { scheduler: old.scheduler, disk: directory.disk }
-  const harness = await Harness.open(at, old.models, TINY, directory.wasClean)
+  const harness = await LogFixture.open(at, old.models, TINY, directory.wasClean)
   await harness.verify(0)
   await harness.close()
   await old.run(directory.close(true))
@@ -57,7 +60,7 @@ async function verify(old: Harness, disk: SimDisk, masters: readonly number[]): 
 
 /** Returns the states that power cuts can leave during a start with `masters`. */
 async function imagesOfStart(
-  old: Harness,
+  old: LogFixture,
   disk: SimDisk,
   masters: readonly number[],
 ): Promise<SimDisk[]> {

@@ -8,7 +8,7 @@ import { segmentPath } from '../../../src/log/segment/segment.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { crypto, makeBatch } from '../batches.ts'
 import { noCounts, runScenario } from '../crash-checks.ts'
-import { Harness, TINY, partition } from '../store-harness.ts'
+import { LogFixture, TINY, partition } from '../store-harness.ts'
 import { runScenario as runTruncations } from '../truncation/scenario.ts'
 import { encrypted } from './support.ts'
 
@@ -17,7 +17,12 @@ const SEGMENT = segmentPath(partition(0), 0)
 beforeAll(() => void vi.stubEnv('STRATALOG_TEST_ENCRYPTED', '1'))
 afterAll(() => void vi.unstubAllEnvs())
 
-async function append(harness: Harness, batches: number, size: number, index = 0): Promise<void> {
+async function append(
+  harness: LogFixture,
+  batches: number,
+  size: number,
+  index = 0,
+): Promise<void> {
   for (let i = 0; i < batches; i++) {
     harness.append(index, { size })
     await harness.settle()
@@ -36,17 +41,17 @@ test.each([1, 2, 3, 4, 5])('Truncations survive restarts with seed %i', (seed) =
 )
 
 test('A flipped bit in the journal is corruption if later frames prove it durable', async () => {
-  const old = await Harness.fresh()
+  const old = await LogFixture.fresh()
   await append(old, 6, 500)
   const { path } = old.store.journal.current.file
   old.clock.kill()
   old.disk.crash()
   old.disk.rot(path, 4096 + 200)
-  await expect(Harness.open(old, old.models)).rejects.toThrow(/the journal is damaged/)
+  await expect(LogFixture.open(old, old.models)).rejects.toThrow(/the journal is damaged/)
 })
 
 test('A flipped bit in a segment never yields wrong or fewer records', async () => {
-  const old = await Harness.fresh()
+  const old = await LogFixture.fresh()
   await append(old, 4, 300)
   old.at(0).roll()
   await append(old, 4, 300)
@@ -57,7 +62,7 @@ test('A flipped bit in a segment never yields wrong or fewer records', async () 
       const disk = old.disk.copy()
       disk.rot(path, at)
       // A damaged trailer is rebuilt from the batches.
-      await Harness.open({ scheduler: old.scheduler, disk }, old.models, TINY, true)
+      await LogFixture.open({ scheduler: old.scheduler, disk }, old.models, TINY, true)
         .then((harness) => harness.verify(0))
         .catch((error: unknown) => {
           expect(error, `${path}, byte ${at}`).toMatchObject({ kind: 'corrupt' })
@@ -86,10 +91,10 @@ test('A scan rejects a batch whose lost bytes were zeros', async () => {
 
 test('An old stop file does not overwrite the batches after a damaged range', async () => {
   const options = { ...TINY, stopFileThreshold: 0 }
-  const first = await Harness.fresh({ settings: [{}, {}], options })
+  const first = await LogFixture.fresh({ settings: [{}, {}], options })
   await append(first, 8, 5000)
   await first.close()
-  const second = await Harness.open(first, first.models, options, true)
+  const second = await LogFixture.open(first, first.models, options, true)
   await append(second, 8, 5000)
   // Recycle the journal, so that only the segment has these batches.
   await append(second, 30, 10_000, 1)
@@ -97,7 +102,7 @@ test('An old stop file does not overwrite the batches after a damaged range', as
   first.disk.crash()
   first.disk.rot(SEGMENT, 200)
   const before = first.disk.peek(SEGMENT)
-  const third = await Harness.open(first, first.models, options, false, [0])
+  const third = await LogFixture.open(first, first.models, options, false, [0])
   await expect(third.log(must(first.models[0], 'model'))).rejects.toMatchObject({ kind: 'corrupt' })
   expect(Buffer.compare(first.disk.peek(SEGMENT), before)).toBe(0)
 })

@@ -48,4 +48,4 @@ export function diskEncryption(
 }
 
 /** Whether store harnesses and simulated machines encrypt their disks. */
-export const encryptsHarnesses = (): boolean => process.env['STRATALOG_TEST_ENCRYPTED'] === '1'
+export const encryptsFixtures = (): boolean => process.env['STRATALOG_TEST_ENCRYPTED'] === '1'

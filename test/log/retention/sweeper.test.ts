@@ -32,7 +32,7 @@ const settings = (over: Partial<LogSettings> = {}): LogSettings =>
     ...over,
   })
 
-class Bed {
+class Fixture {
   readonly scheduler = new Scheduler()
   readonly clock = new SimClock(this.scheduler)
   readonly disk: Disk = createMemoryDisk(256 * 1024 * 1024)
@@ -125,9 +125,9 @@ class Bed {
   }
 }
 
-const beds: Bed[] = []
-const bed = (): Bed => {
-  const made = new Bed()
+const beds: Fixture[] = []
+const bed = (): Fixture => {
+  const made = new Fixture()
   beds.push(made)
   return made
 }

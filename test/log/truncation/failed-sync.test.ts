@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { GiB, MiB, offset } from '../../../src/base/units.ts'
 import { SimFile } from '../../sim/disk-file.ts'
-import { Harness, TINY } from '../store-harness.ts'
+import { LogFixture, TINY } from '../store-harness.ts'
 
 const options = {
   ...TINY,
@@ -18,7 +18,7 @@ test.each([
   { truncates: true, fails: false },
   { truncates: true, fails: true },
 ])('An early sync loses nothing (truncates: $truncates, fails: $fails)', async (shape) => {
-  const h = await Harness.fresh({ settings: [{ segmentBytes: 64 * MiB }], options })
+  const h = await LogFixture.fresh({ settings: [{ segmentBytes: 64 * MiB }], options })
   const model = must(h.models[0], 'model')
   const sync = vi.spyOn(SimFile.prototype, 'sync')
   onTestFinished(() => sync.mockRestore())
@@ -50,12 +50,12 @@ test.each([
   h.clock.kill()
   const [image] = h.disk.crashImages(1)
   const disk = must(image, 'image')
-  await (await Harness.open({ scheduler: h.scheduler, disk }, h.models, options)).verify(0)
+  await (await LogFixture.open({ scheduler: h.scheduler, disk }, h.models, options)).verify(0)
 })
 
 test.each([false, true])('A truncation syncs a buffered file (fails: %s)', async (fails) => {
   const settings = [{ segmentBytes: 64 * MiB }]
-  const h = await Harness.fresh({ settings, options, disk: { direct: false } })
+  const h = await LogFixture.fresh({ settings, options, disk: { direct: false } })
   const model = must(h.models[0], 'model')
   for (let count = 0; count < 4; count++) h.append(0, { size: 500_000 })
   await h.scheduler.advance(10)

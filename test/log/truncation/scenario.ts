@@ -11,7 +11,7 @@ import { encodeProducers } from '../../../src/log/state/producer-snapshot.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import { filler, joined, makeBatch } from '../batches.ts'
-import { Harness, MODES, Model, TINY, partition, settings } from '../store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from '../store-harness.ts'
 import type { History, Item, Loss } from './history.ts'
 import { bytesOf, countUpTo, emptyHistory, match, stateAfter } from './history.ts'
 
@@ -39,7 +39,7 @@ class Replica {
   }
 
   /** Performs one random operation without waiting for it. */
-  act(h: Harness, mayAdvance: boolean): void {
+  act(h: LogFixture, mayAdvance: boolean): void {
     const log = h.store.get(partition(this.model.index))
     if (log === undefined) return
     const choice = this.#prng.below(100)
@@ -93,7 +93,7 @@ class Replica {
   }
 
   /** Reads, and compares the borrowed bytes later, like a slow connection. */
-  async #read(h: Harness, log: PartitionLog): Promise<void> {
+  async #read(h: LogFixture, log: PartitionLog): Promise<void> {
     const items = this.#history.items.filter(({ base, bytes }) => bytes && base >= log.localStart)
     if (items.length === 0) return
     const { base, end } = must(items[this.#prng.below(items.length)], 'An item')
@@ -145,7 +145,7 @@ class Replica {
     )
   }
 
-  #resetOrRemove(h: Harness, log: PartitionLog): void {
+  #resetOrRemove(h: LogFixture, log: PartitionLog): void {
     this.#cuts.push(-1)
     if (this.#prng.chance(0.4)) {
       this.#note('remove')
@@ -196,12 +196,12 @@ class Replica {
   }
 
   /** Compares the running log with its history, unless it is changing. */
-  async checkLive(h: Harness): Promise<void> {
+  async checkLive(h: LogFixture): Promise<void> {
     if (this.#next === null && this.#advancing === 0) await this.#match(h, 'nothing')
   }
 
   /** Compares a recovered log with its history, and continues from it. */
-  async recover(h: Harness, ending: (typeof ENDINGS)[number]): Promise<void> {
+  async recover(h: LogFixture, ending: (typeof ENDINGS)[number]): Promise<void> {
     const losses = {
       fsync: { stop: 'nothing', kill: 'unheld', 'power cut': 'unheld' },
       write: { stop: 'nothing', kill: 'unheld', 'power cut': 'unsynced' },
@@ -214,7 +214,7 @@ class Replica {
     this.#listen(h.at(this.model.index))
   }
 
-  async #match(h: Harness, loss: Loss): Promise<History> {
+  async #match(h: LogFixture, loss: Loss): Promise<History> {
     const {
       index,
       settings: { ackAfter },
@@ -251,7 +251,7 @@ export async function runScenario(
   let ending: (typeof ENDINGS)[number] = 'stop'
   for (let run = 0; ; run++) {
     const isSameBoot: boolean = ending === 'kill'
-    const h = await Harness.open(
+    const h = await LogFixture.open(
       { scheduler, disk, isSameBoot },
       models,
       options,

@@ -9,19 +9,19 @@ import { partitionDirectory } from '../../../src/log/store/log-host.ts'
 import { SimFile } from '../../sim/disk-file.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { makeBatch, makeMarker } from '../batches.ts'
-import { CompactedBed, recordsOf, split } from '../compaction/bed.ts'
-import { Harness, MODES, TINY, partition } from '../store-harness.ts'
+import { CompactedFixture, recordsOf, split } from '../compaction/bed.ts'
+import { LogFixture, MODES, TINY, partition } from '../store-harness.ts'
 
 /** Cuts the power, after a shutdown if `clean` is set. Partitions in `left` stay closed. */
-async function restart(h: Harness, clean = false, left: number[] = []): Promise<Harness> {
+async function restart(h: LogFixture, clean = false, left: number[] = []): Promise<LogFixture> {
   if (clean) await h.close()
   const disk = h.disk as SimDisk
   h.clock.kill()
   disk.crash()
-  return Harness.open(h, h.models, TINY, clean, left)
+  return LogFixture.open(h, h.models, TINY, clean, left)
 }
 
-async function recycleJournal(h: Harness, index: number): Promise<void> {
+async function recycleJournal(h: LogFixture, index: number): Promise<void> {
   for (let i = 0; i < 40; i++) {
     h.append(index, { size: 20_000 })
     await h.settle()
@@ -36,13 +36,13 @@ async function syncsDuring(work: () => Promise<unknown>): Promise<string[]> {
   return paths
 }
 
-const manyLogs = (): Promise<Harness> =>
-  Harness.fresh({
+const manyLogs = (): Promise<LogFixture> =>
+  LogFixture.fresh({
     settings: Array.from({ length: 200 }, () => ({})),
     options: { cacheBytes: 8 * MiB },
   })
 
-const sequences = (h: Harness): number[][] =>
+const sequences = (h: LogFixture): number[][] =>
   h
     .at(0)
     .state.producers.describe()
@@ -50,7 +50,7 @@ const sequences = (h: Harness): number[][] =>
 
 describe('PartitionLog.startEpoch()', () => {
   it.each(MODES)('outlives its journal file without a batch (%s)', async (ackAfter) => {
-    const h = await Harness.fresh({ settings: [{ ackAfter }, {}] })
+    const h = await LogFixture.fresh({ settings: [{ ackAfter }, {}] })
     h.append(0)
     await h.run(h.at(0).persist())
     h.startEpoch(0)
@@ -61,7 +61,7 @@ describe('PartitionLog.startEpoch()', () => {
   })
 
   it('stays lost if the batches before it were lost', async () => {
-    let h: Harness = await Harness.fresh({ settings: [{ ackAfter: 'memory' }] })
+    let h: LogFixture = await LogFixture.fresh({ settings: [{ ackAfter: 'memory' }] })
     h.append(0)
     h.startEpoch(0)
     await h.run(h.store.ledger.save())
@@ -81,7 +81,7 @@ describe('PartitionLog.startEpoch()', () => {
   })
 
   it('keeps the lineage and the ledger of an idle partition bounded', async () => {
-    const h = await Harness.fresh()
+    const h = await LogFixture.fresh()
     for (let i = 0; i < 500; i++) {
       h.startEpoch(0)
       await h.run(h.store.ledger.save())
@@ -109,7 +109,7 @@ describe('PartitionLog.truncate()', () => {
   })
 
   it('drops the sidecar checkpoints of removed batches', async () => {
-    let h: Harness = await Harness.fresh()
+    let h: LogFixture = await LogFixture.fresh()
     for (const producerId of [1, 2]) {
       h.append(0, { producerId })
       h = await restart(h, true)
@@ -125,7 +125,7 @@ describe('PartitionLog.truncate()', () => {
   })
 
   it('removes an epoch that a sidecar still lists', async () => {
-    let h: Harness = await Harness.fresh()
+    let h: LogFixture = await LogFixture.fresh()
     h.append(0)
     h.startEpoch(0)
     h = await restart(h, true)
@@ -134,19 +134,19 @@ describe('PartitionLog.truncate()', () => {
   })
 
   it('removes batches that are in both the stop file and the segment file', async () => {
-    const old = await Harness.fresh({ options: { stopFileThreshold: 0 } })
+    const old = await LogFixture.fresh({ options: { stopFileThreshold: 0 } })
     for (let i = 0; i < 2; i++) old.append(0)
     await old.run(old.at(0).flush())
     await old.close()
-    const h = await Harness.open(old, old.models, TINY, true)
+    const h = await LogFixture.open(old, old.models, TINY, true)
     await h.run(h.at(0).truncate(offset(1), 0))
     h.clock.kill()
     old.disk.kill()
-    expect((await Harness.open(h, h.models)).at(0).nextOffset).toBe(1)
+    expect((await LogFixture.open(h, h.models)).at(0).nextOffset).toBe(1)
   })
 
   it('reopens a transaction whose marker it removes', async () => {
-    const h = await Harness.fresh()
+    const h = await LogFixture.fresh()
     const log = h.at(0)
     const producer = { base: 0, producerId: 7, producerEpoch: 0 }
     for (const sequence of [0, 1]) {
@@ -158,7 +158,7 @@ describe('PartitionLog.truncate()', () => {
   })
 
   it('keeps producers whose batches are only in the archive', async () => {
-    const h = await Harness.fresh()
+    const h = await LogFixture.fresh()
     h.append(0, { producerId: 1 })
     h.at(0).roll()
     h.append(0, { producerId: 1 })
@@ -169,7 +169,7 @@ describe('PartitionLog.truncate()', () => {
   })
 
   it('waits for disk space and logs the delay', async () => {
-    const h = await Harness.fresh()
+    const h = await LogFixture.fresh()
     h.append(0)
     await h.settle()
     const makeRoom = h.disk.faults.fill('journal/')
@@ -184,7 +184,7 @@ describe('PartitionLog.truncate()', () => {
 
   it('releases everything if the partition is removed at any step', async () => {
     for (let delayMs = 0; delayMs < 40; delayMs += 0.5) {
-      const h = await Harness.fresh()
+      const h = await LogFixture.fresh()
       for (let i = 0; i < 3; i++) h.append(0, { size: 1_000 })
       if (delayMs % 1 === 0) h.at(0).roll()
       const truncating = h
@@ -202,7 +202,7 @@ describe('PartitionLog.truncate()', () => {
 })
 
 it('PartitionLog.reset() restores the producers that producersBelow() encodes', async () => {
-  const h = await Harness.fresh({ settings: [{}, {}] })
+  const h = await LogFixture.fresh({ settings: [{}, {}] })
   for (const producerId of [1, 1, 1, 2]) h.append(1, { producerId })
   const producers = h.at(1).producersBelow(offset(2))
   await h.run(h.at(0).reset({ logStart: offset(0), base: offset(2), lineage: [], producers }))
@@ -213,7 +213,7 @@ describe('a partition whose directory was deleted', () => {
   const directory = partitionDirectory(partition(0))
 
   it.each([true, false])('reports the loss until it is removed (clean: %s)', async (clean) => {
-    let h: Harness = await Harness.fresh()
+    let h: LogFixture = await LogFixture.fresh()
     const model = must(h.models[0], 'A model')
     h.append(0)
     h = await restart(h, true)
@@ -235,7 +235,7 @@ describe('a damaged ledger', () => {
     [20, 'is damaged and has no valid copy'],
     [-1, 'lacks its last truncation'],
   ])('is repaired from its copy, and reported if both are (byte %i)', async (at, message) => {
-    const h = await Harness.fresh()
+    const h = await LogFixture.fresh()
     for (let i = 0; i < 2; i++) {
       h.at(0).append(makeBatch({ base: 0 }), 0)
       await h.run(h.at(0).truncate(offset(0), 0))
@@ -250,14 +250,14 @@ describe('a damaged ledger', () => {
     expect(store.ledger.get(h.at(0).identity).generation).toBe(2)
     expect(h.disk.peek(LEDGER_PATH)).toEqual(h.disk.peek('ledger.copy'))
     for (const path of LEDGER_PATHS) rot(both, path)
-    const opening = Harness.open({ scheduler: h.scheduler, disk: both }, h.models)
+    const opening = LogFixture.open({ scheduler: h.scheduler, disk: both }, h.models)
     await expect(opening).rejects.toThrow(message)
   })
 })
 
 describe('a follower of a compacted log', () => {
   it('recovers filler batches and drops them when it compacts', async () => {
-    let bed = await CompactedBed.fresh()
+    let bed = await CompactedFixture.fresh()
     for (const key of ['a', 'b', 'c', 'a']) {
       const shape = { base: bed.log.nextOffset, count: 0, delta: 1e9, size: 0, time: -1 }
       bed.log.appendReplicated(makeBatch(shape), 0)
@@ -267,7 +267,7 @@ describe('a follower of a compacted log', () => {
     bed.harness.clock.kill()
     bed.disk.crash()
     const at = { scheduler: bed.harness.scheduler, disk: bed.disk }
-    bed = await CompactedBed.on(at, bed.log.settings, bed.all)
+    bed = await CompactedFixture.on(at, bed.log.settings, bed.all)
     await bed.roll()
     await bed.compact()
     const bytes = await (await restart(bed.harness)).readAll(0, 0)
@@ -278,7 +278,7 @@ describe('a follower of a compacted log', () => {
   it('truncates at any step of a compaction, to the base of a compacted segment', async () => {
     const ends = new Set<number>()
     for (let steps = 0; steps < 8; steps++) {
-      const bed = await CompactedBed.fresh()
+      const bed = await CompactedFixture.fresh()
       for (const key of ['a', 'a', 'b']) bed.append([[key, 'value']])
       await bed.roll()
       const job = bed.job()

@@ -4,9 +4,9 @@ import { ApiError } from '../../../infra/operator/kube.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import type { Type } from '../../../src/manage/apply/model.ts'
 import { rule } from '../../cli/apply/samples.ts'
-import { api, create, DELETES, get, kube, logsIn, pass, stage, useRig, verdict } from './rig.ts'
+import { api, create, DELETES, get, kube, logsIn, pass, stage, useFixture, verdict } from './rig.ts'
 
-useRig()
+useFixture()
 
 const SCHEMA = { type: 'avro', schema: '"string"' }
 const GROUP = { config: { 'consumer.session.timeout.ms': 50_000 } }

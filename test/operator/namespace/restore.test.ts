@@ -4,9 +4,9 @@ import { core, Kube, type KubeObject } from '../../../infra/operator/kube.ts'
 import type { Reported } from '../../../infra/operator/status.ts'
 import { rule } from '../../cli/apply/samples.ts'
 import { api, create, DELETES, get, kube, logsIn, named, pass } from './rig.ts'
-import { settled, stage, useRig, verdict } from './rig.ts'
+import { settled, stage, useFixture, verdict } from './rig.ts'
 
-useRig()
+useFixture()
 
 const PARTS = ['Stratalog', 'Secret', 'User', 'others']
 const partOf = ({ kind }: KubeObject): string => PARTS.find((x) => kind.endsWith(x)) ?? 'others'

@@ -12,10 +12,10 @@ import { Client } from '../../../src/manage/client/client.ts'
 import type { Io } from '../../../src/cli/io.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { withRegistry } from '../../../src/cli/http.ts'
-import { Stage } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/stage.ts'
 import { MemoryApi } from '../memory-api.ts'
 
-export const stage = new Stage()
+export const stage = new SecureFixture()
 export const api = new MemoryApi()
 export const kube = new Kube(api, 'own')
 export const demandLead = vi.fn<() => void>()
@@ -68,7 +68,7 @@ export async function logsIn(name: string): Promise<boolean> {
 }
 
 /** Registers the hooks of a test file. */
-export function useRig(): void {
+export function useFixture(): void {
   vi.setConfig({ testTimeout: 300_000, hookTimeout: 120_000 })
   let client: Client
   beforeAll(async () => {

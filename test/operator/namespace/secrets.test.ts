@@ -14,12 +14,12 @@ import {
   pass,
   settled,
   stage,
-  useRig,
+  useFixture,
   verdict,
   warnings,
 } from './rig.ts'
 
-useRig()
+useFixture()
 
 const TLS = { authentication: { type: 'tls' } }
 /** Makes a certificate of one year due. */

@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { Scenario } from './model-controller.ts'
 import type { Step } from './replica-table.ts'
 import { at, Visited } from './tables.ts'
-import { isLimited, type State, World } from './world.ts'
+import { isLimited, type State, Model } from './world.ts'
 
 /** The result of an exploration. */
 export interface Finding {
@@ -22,14 +22,14 @@ const [ON_PATH, DONE] = [1, 2]
 /** Walks share cached steps. A new cache after this many walks bounds the memory. */
 const WALKS_PER_WORLD = 2000
 
-function report(world: World, path: Path, error: unknown): string {
+function report(world: Model, path: Path, error: unknown): string {
   const message = error instanceof Error ? error.message : String(error)
   return [message, ...path.map(([state, step]) => world.describe(state, step))].join('\n')
 }
 
 /** Visits every reachable state. More than `statesMax` states count as a violation. */
 export function search(scenario: Scenario, statesMax: number): Finding {
-  const world = new World(scenario)
+  const world = new Model(scenario)
   const visited = new Visited(statesMax)
   const path: Path = []
   let count = 0
@@ -56,11 +56,11 @@ export function search(scenario: Scenario, statesMax: number): Finding {
 
 /** Takes a random run for each seed in `[from, to)`. */
 export function walk(scenario: Scenario, seeds: { from: number; to: number }): Finding {
-  let world = new World(scenario)
+  let world = new Model(scenario)
   let initial: State | null = null
   let count = 0
   for (let seed = seeds.from; seed < seeds.to; seed++) {
-    if (seed % WALKS_PER_WORLD === 0) [world, initial] = [new World(scenario), null]
+    if (seed % WALKS_PER_WORLD === 0) [world, initial] = [new Model(scenario), null]
     const choose = scheduler(seed)
     const path: Path = []
     try {

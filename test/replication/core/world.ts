@@ -48,7 +48,7 @@ const left = (state: State, kind: Step['kind']): number => {
 }
 
 /** The states and steps of a scenario. Methods throw when they find a violation. */
-export class World {
+export class Model {
   readonly #scenario: Scenario
   readonly #ids: number[]
   readonly #table: ReplicaTable

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { bearer, statusOf, type Credentials } from '../../edge/secured/stage.ts'
 import { CLAIMS } from '../sasl/issuer.ts'
-import { Site, authFor, tokensOf } from './site.ts'
+import { Fixture, authFor, tokensOf } from './site.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const POLL = { interval: 100, timeout: 20_000 }
 const PATH = '/v1/topics/t/partitions/0/records'
-const site = new Site()
+const site = new Fixture()
 
 const as = (claims: object) => bearer(tokensOf({ email: 'ada@shop.test', ...claims })[0])
 const deny = (role: string) =>

@@ -7,7 +7,7 @@ import { expect, vi } from 'vitest'
 import type { ClientSecurity } from '../../../src/manage/client/dialer.ts'
 import { startBroker } from '../../../src/main.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
-import { Stage } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/stage.ts'
 import {
   authWith,
   basic,
@@ -59,8 +59,8 @@ export const authFor = (users: readonly string[]) => ({
   ],
 })
 
-export class Site {
-  readonly stage = new Stage()
+export class Fixture {
+  readonly stage = new SecureFixture()
   gateway = ''
   admin: Credentials = {}
   readonly #servers: { close(): Promise<unknown> }[] = []

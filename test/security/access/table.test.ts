@@ -9,7 +9,7 @@ import { dialerOf } from '../../../src/manage/client/dialer.ts'
 import { alterUserScramCredentials } from '../../../src/manage/client/security-apis.ts'
 import { brokerSetting } from '../../../src/config/broker-settings.ts'
 import { bearer, statusOf, type Credentials, type Door } from '../../edge/secured/stage.ts'
-import { BROKERS, HEAD, MECHANISMS, Site, authFor, tokensOf, type Credential } from './site.ts'
+import { BROKERS, HEAD, MECHANISMS, Fixture, authFor, tokensOf, type Credential } from './site.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
 
@@ -29,7 +29,7 @@ const USERS = [
   'moved',
   'carded',
 ]
-const site = new Site()
+const site = new Fixture()
 
 /** The responses that end by themselves with their credential. */
 const STREAMS = {

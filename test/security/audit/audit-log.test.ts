@@ -16,7 +16,7 @@ import { entriesOf, eventOf, faultsOf, filesOn, hashing, linesOn } from './suppo
 
 const SEEDS = Number(process.env['AUDIT_SEEDS'] ?? 10)
 
-function newBed(seed: number) {
+function newFixture(seed: number) {
   const scheduler = new Scheduler({ isSelfContained: true })
   const prng = new Prng(seed)
   const disk = new SimDisk(scheduler, prng.fork(), {
@@ -45,8 +45,11 @@ function newBed(seed: number) {
   return { scheduler, prng, disk, logged, start, entries: () => entriesOf(linesOn(disk)) }
 }
 
-function run(scenario: (bed: ReturnType<typeof newBed>) => Promise<void>, seed = 1): Promise<void> {
-  const bed = newBed(seed)
+function run(
+  scenario: (bed: ReturnType<typeof newFixture>) => Promise<void>,
+  seed = 1,
+): Promise<void> {
+  const bed = newFixture(seed)
   return bed.scheduler.settle(scenario(bed))
 }
 

@@ -1,10 +1,10 @@
 // Tests request_percentage on a real clock, because requests take no virtual time.
 import { expect, test } from 'vitest'
-import { Lab, batchOf } from '../../broker/harness.ts'
+import { BrokerFixture, batchOf } from '../../broker/harness.ts'
 import { Api, createTopic, fetchBody, produceBody } from '../../broker/requests.ts'
 
 test('The request quota throttles every kind of response, and no other client', async () => {
-  const lab = await Lab.memory({ 'quota.window.num': '1' })
+  const lab = await BrokerFixture.memory({ 'quota.window.num': '1' })
   try {
     const admin = await lab.client()
     const topic = await createTopic(admin)

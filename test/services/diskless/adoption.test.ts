@@ -4,11 +4,11 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { aheadProperty, storesAhead } from '../../../src/cluster/decide/history.ts'
 import { GONE_PREFIX, HISTORY_KEY } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
-import { World } from '../transactions/producer.ts'
+import { TransactionFixture } from '../transactions/producer.ts'
 import type { Line } from '../../simulator/histories/line.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { TIERED, coldCopy, withLine } from './lines.ts'
-import { configure, valuesOf, type Site } from './support.ts'
+import { configure, valuesOf, type Fixture } from './support.ts'
 
 const conflictsOf = async (line: Line): Promise<string[]> =>
   (await line.adopt()).flatMap(({ code, message }) =>
@@ -16,7 +16,7 @@ const conflictsOf = async (line: Line): Promise<string[]> =>
   )
 
 /** Lets the original's last records reach the bucket, and starts the backup in its place. */
-async function replace(line: Line, backup: Line, site: Site): Promise<Site> {
+async function replace(line: Line, backup: Line, site: Fixture): Promise<Fixture> {
   await site.cluster.sleep(30_000)
   line.kill()
   await backup.start([line])
@@ -27,25 +27,25 @@ const LATER_CHANGES = [
   {
     advice: 'set storage.mode=bucket first',
     configs: TIERED,
-    change: (site: Site) => configure(site, 'storage.mode', 'bucket'),
+    change: (site: Fixture) => configure(site, 'storage.mode', 'bucket'),
     partition: 0,
   },
   {
     advice: 'set remote.storage.enable=true first',
     configs: { ...TIERED, 'remote.storage.enable': 'false' },
-    change: (site: Site) => configure(site, 'remote.storage.enable', 'true'),
+    change: (site: Fixture) => configure(site, 'remote.storage.enable', 'true'),
     partition: 0,
   },
   {
     advice: 'set retention.ms=-1 first',
     configs: TIERED,
-    change: (site: Site) => configure(site, 'retention.ms', '-1'),
+    change: (site: Fixture) => configure(site, 'retention.ms', '-1'),
     partition: 0,
   },
   {
     advice: 'add the missing ones first',
     configs: {},
-    change: ({ client, topic: { name } }: Site) =>
+    change: ({ client, topic: { name } }: Fixture) =>
       client.call(1, Api.createPartitions, 3, {
         timeoutMs: 5000,
         topics: [{ name, count: 2, assignments: null }],
@@ -144,7 +144,7 @@ test('A backup notices the later records in a bucket without a mark, and adopts 
 test('An adoption says that it does not keep transactions whole', () =>
   withLine({ configs: TIERED }, async (line, site) => {
     const backup = await coldCopy(line)
-    const producer = await new World(site.cluster, site.topic).producer(2)
+    const producer = await new TransactionFixture(site.cluster, site.topic).producer(2)
     await producer.send(site.topic, 'debit')
     await producer.end(true)
     await replace(line, backup, site)

@@ -5,10 +5,10 @@ import { GONE_PREFIX, topicPrefix } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
 import { TIERED, coldCopy, withLine } from './lines.ts'
-import { PROMPT, type Site } from './support.ts'
+import { PROMPT, type Fixture } from './support.ts'
 
 /** The error that `topic describe` shows. */
-async function tierErrorOf({ client, topic }: Site): Promise<string | null> {
+async function tierErrorOf({ client, topic }: Fixture): Promise<string | null> {
   const resources = [{ resourceType: 2, resourceName: topic.name, configurationKeys: null }]
   const { results } = await client.call(1, Api.describeConfigs, 4, { resources })
   return results[0]?.configs.find(({ name }) => name === 'tier.error')?.value ?? null

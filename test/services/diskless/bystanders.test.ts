@@ -7,11 +7,11 @@ import { BUCKETLESS_PROPERTY } from '../../../src/cluster/decide/bucketless.ts'
 import { Api, fetchBody, type TopicRef } from '../../broker/requests.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { PROMPT, clientNear, disturbNext, packsOf, restart, valuesOf } from './support.ts'
-import { configure, verdictOf, withSite, zoneOf, type Site } from './support.ts'
+import { configure, verdictOf, withFixture, zoneOf, type Fixture } from './support.ts'
 
 const ALONE = { brokers: 1, replicas: 1, partitions: 2 }
 
-async function timed({ cluster }: Site, work: Promise<unknown>): Promise<number> {
+async function timed({ cluster }: Fixture, work: Promise<unknown>): Promise<number> {
   const startedMs = cluster.nowMs
   await work
   return cluster.nowMs - startedMs
@@ -20,7 +20,7 @@ async function timed({ cluster }: Site, work: Promise<unknown>): Promise<number>
 test.each([false, true])(
   'an upload that is slow, or fails (%s), spares other partitions',
   (fails) =>
-    withSite(ALONE, async (site) => {
+    withFixture(ALONE, async (site) => {
       const { cluster, client, topic } = site
       disturbNext(site, 1000, fails)
       const unlucky = client.produceTo(1, topic, ['a'])
@@ -33,7 +33,7 @@ test.each([false, true])(
 )
 
 test('a store that is slow for every upload does not get each one twice', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     site.beforePut = () => site.cluster.sleep(3000)
     for (let i = 0; i < 20; i++) await site.client.produce(site.topic, ['a'])
     expect(site.puts.length).toBeGreaterThan(20)
@@ -42,7 +42,7 @@ test('a store that is slow for every upload does not get each one twice', () =>
   }))
 
 test('a hung read of a pack is repeated although the store has used up its hedges', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     await site.client.produce(site.topic, ['a'])
     await restart(site)
     for (let i = 0; i < 2; i++) site.cluster.bucket.faults.failNth('get', 1, 'mute', '.pack')
@@ -50,7 +50,7 @@ test('a hung read of a pack is repeated although the store has used up its hedge
   }))
 
 test('diskless and ordinary partitions share a response in the order of the request', () =>
-  withSite(ALONE, async ({ client, topic }) => {
+  withFixture(ALONE, async ({ client, topic }) => {
     const plain = await client.createTopic('plain', { replicas: 1 })
     for (const one of [topic, plain])
       for (let i = 0; i < 6; i++) await client.produce(one, ['x'.repeat(10_000)])
@@ -68,7 +68,7 @@ test('diskless and ordinary partitions share a response in the order of the requ
   }))
 
 test('a broker without its bucket shows in the verdict, and gets no clients of its zone', () =>
-  withSite({ partitions: 12, replicas: 3 }, async (site) => {
+  withFixture({ partitions: 12, replicas: 3 }, async (site) => {
     const { cluster, client, topic } = site
     const near = clientNear(site, 2)
     const isNamed = async () => (await near.describe(topic, 0, 1)).leaderId === 2
@@ -99,7 +99,7 @@ test('a broker without its bucket shows in the verdict, and gets no clients of i
 test.each(['refuses it', 'is another one'])(
   'all brokers restart, and the bucket of one %s',
   (how) =>
-    withSite({ configs: PROMPT }, async (site) => {
+    withFixture({ configs: PROMPT }, async (site) => {
       const { cluster, client, topic } = site
       if (how === 'refuses it') cluster.machine(1).storeLoss = 'refusal'
       else cluster.machine(1).bucket = new SimBucket(cluster.scheduler, cluster.prng.fork())
@@ -114,7 +114,7 @@ test.each(['refuses it', 'is another one'])(
 )
 
 test('the status does not say that topics avoid a broker if all have lost the store', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, client, topic } = site
     for (const machine of cluster.machines) machine.storeLoss = 'refusal'
     await client.produceTo(1, topic, ['a'])
@@ -125,7 +125,7 @@ test('the status does not say that topics avoid a broker if all have lost the st
   }))
 
 test('a batch at the leader keeps its place when the stand-in of its zone returns', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, topic } = site
     const near = clientNear(site, 2)
     await cluster.machine(2).stop()
@@ -140,7 +140,7 @@ test('a batch at the leader keeps its place when the stand-in of its zone return
   }))
 
 test('a slow batch at a stand-in does not follow a plain one, also if the mode returns', () =>
-  withSite({ replicas: [[1, 2, 3]] }, async (site) => {
+  withFixture({ replicas: [[1, 2, 3]] }, async (site) => {
     const near = clientNear(site, 2)
     await near.produce(site.topic, ['a'])
     disturbNext(site, 1500)
@@ -155,7 +155,7 @@ test('a slow batch at a stand-in does not follow a plain one, also if the mode r
   }))
 
 test('a broker drops its mark for a store that it no longer has', () =>
-  withSite({}, async ({ cluster }) => {
+  withFixture({}, async ({ cluster }) => {
     const { member } = cluster.machine(1).broker
     await member.controller.setProperty(BUCKETLESS_PROPERTY, null, '3:spare')
     await cluster.sleep(5000)
@@ -166,7 +166,7 @@ test('a broker drops its mark for a store that it no longer has', () =>
   }))
 
 test('an idle cluster sends no probes', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     await site.client.produce(site.topic, ['a'])
     await site.cluster.sleep(30_000)
     const packs = site.cluster.bucket.keys('packs/')
@@ -174,7 +174,7 @@ test('an idle cluster sends no probes', () =>
   }))
 
 test('a placeholder that meets a hand-over follows the new leader, and keeps its place', () =>
-  withSite({ settings: { 'diskless.upload.interval.ms': '1' } }, async (site) => {
+  withFixture({ settings: { 'diskless.upload.interval.ms': '1' } }, async (site) => {
     const { cluster, client, topic } = site
     cluster.network.latencyMs = [5, 10]
     const admin = cluster.newClient('admin')

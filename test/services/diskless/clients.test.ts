@@ -1,13 +1,13 @@
 // Client libraries that need special treatment, and clients that share a pack.
 import { expect, test } from 'vitest'
 import { Api } from '../../broker/requests.ts'
-import { clientNear, valuesOf, withSite } from './support.ts'
+import { clientNear, valuesOf, withFixture } from './support.ts'
 
 const LEADER = 1
 const STAND_IN = 2
 
 test('a client that follows only a new leader epoch gets no stand-in (librdkafka 4901)', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const near = clientNear(site, STAND_IN)
     for (const [clientSoftwareName, clientSoftwareVersion, wanted] of [
       ['librdkafka', '2.3.0', STAND_IN],
@@ -33,7 +33,7 @@ test('a partition without a quorum delays no producer of another one in the same
     [1, 2, 3],
     [1, 4, 5],
   ]
-  return withSite({ brokers: 5, replicas }, async ({ cluster, client, topic }) => {
+  return withFixture({ brokers: 5, replicas }, async ({ cluster, client, topic }) => {
     const other = cluster.newClient('other')
     for (const partition of [0, 1]) await other.produce(topic, ['a'], partition)
     for (const id of [4, 5]) cluster.network.cut(cluster.machine(1).host, cluster.machine(id).host)

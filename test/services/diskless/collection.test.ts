@@ -10,7 +10,7 @@ import {
   restart,
   sequenced,
   valuesOf,
-  withSite,
+  withFixture,
 } from './support.ts'
 
 const QUICK = { 'diskless.collect.interval.ms': '1000' }
@@ -18,7 +18,7 @@ const QUICK = { 'diskless.collect.interval.ms': '1000' }
 test(
   'a pack stays until its records are archived, ' + 'through kills and a lost broker (AutoMQ 3067)',
   () =>
-    withSite({ settings: QUICK }, async (site) => {
+    withFixture({ settings: QUICK }, async (site) => {
       const { cluster, client, topic } = site
       await client.produce(topic, ['a'])
       for (const machine of cluster.machines) machine.kill()
@@ -34,7 +34,7 @@ test(
 )
 
 test('a partition without a leader keeps its packs', () =>
-  withSite({ settings: QUICK, replicas: [[2]] }, async (site) => {
+  withFixture({ settings: QUICK, replicas: [[2]] }, async (site) => {
     await site.client.produce(site.topic, ['a'])
     site.cluster.machine(2).kill()
     await site.cluster.sleep(20_000)
@@ -43,7 +43,7 @@ test('a partition without a leader keeps its packs', () =>
   }))
 
 test('a leader refuses a placeholder whose pack has been collected (Redpanda 31110)', () =>
-  withSite({ settings: QUICK }, async (site) => {
+  withFixture({ settings: QUICK }, async (site) => {
     const { cluster, client, topic } = site
     // The first upload holds back the placeholder of the second, whose pack looks like an orphan.
     disturbNext(site, 8000)
@@ -58,7 +58,7 @@ test('a leader refuses a placeholder whose pack has been collected (Redpanda 311
   }))
 
 test('a pack stays if its uploader never learns of the append (Inkless 218)', () =>
-  withSite({ settings: QUICK }, async (site) => {
+  withFixture({ settings: QUICK }, async (site) => {
     const { cluster, client, topic } = site
     const sending = client.produceTo(2, topic, sequenced(site, 0)).catch(() => 'unknown')
     const log = cluster.machine(1).broker.partitions.byName('clicks')?.replicas[0]?.log
@@ -73,7 +73,7 @@ test('a pack stays if its uploader never learns of the append (Inkless 218)', ()
 test(
   'the packs of the last topic go, ' + 'though deletes are throttled (Redpanda 30200, Inkless 715)',
   () =>
-    withSite({ settings: QUICK }, async (site) => {
+    withFixture({ settings: QUICK }, async (site) => {
       const { cluster, client, topic } = site
       await client.produce(topic, ['a'])
       for (let i = 0; i < 12; i++) cluster.bucket.faults.failNth('delete', 1, 'throttle', 'packs/')
@@ -85,7 +85,7 @@ test(
 )
 
 test('new leaders continue the archive', () =>
-  withSite({ settings: QUICK, configs: PROMPT }, async (site) => {
+  withFixture({ settings: QUICK, configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
     const values = Array.from({ length: 40 }, (_, i) => `${i}`)
     for (const i of values.keys()) {

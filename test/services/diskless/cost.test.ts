@@ -5,10 +5,10 @@ import { startBroker } from '../../../src/main.ts'
 import type { TopicCost, TopicDetail } from '../../../src/ports/admin/topics.ts'
 import { compareModes, plannedWorkload, verdictOf } from '../../../src/tier/cost/modes.ts'
 import { PRICES } from '../../../src/tier/cost/prices.ts'
-import { Stage } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/stage.ts'
 import { jsonOf } from '../../edge/support.ts'
 import { cli } from '../../monitoring/cluster.ts'
-import { clientNear, withSite } from './support.ts'
+import { clientNear, withFixture } from './support.ts'
 
 const PLAN = {
   zones: 3,
@@ -75,7 +75,7 @@ test('a plan has the default settings of a broker', () => {
 })
 
 test.each(['disk', 'bucket'])('a topic in the mode %s shows its real bytes and requests', (mode) =>
-  withSite({ hasHttp: true, configs: { 'storage.mode': mode } }, async (site) => {
+  withFixture({ hasHttp: true, configs: { 'storage.mode': mode } }, async (site) => {
     const { cluster, topic } = site
     const clients = [1, 2, 3].map((id) => clientNear(site, id))
     let puts = 0
@@ -84,7 +84,7 @@ test.each(['disk', 'bucket'])('a topic in the mode %s shows its real bytes and r
       const writes = clients.map((client) => client.produce(topic, ['x'.repeat(10_000)]))
       await Promise.all([...writes, cluster.sleep(1000)])
     }
-    const http = new Stage(cluster).builtIn(2)
+    const http = new HttpFixture(cluster).builtIn(2)
     const { usage } = await jsonOf<TopicDetail>(await http('/v1/admin/topics/clicks'))
     const cost = await jsonOf<TopicCost>(await http('/v1/admin/topics/clicks/cost'))
     expect(cost).toMatchObject({ mode, zones: 3, warnings: [] })

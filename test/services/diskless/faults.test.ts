@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import { clientNear, withSite } from './support.ts'
+import { clientNear, withFixture } from './support.ts'
 
 test('a producer leaves a stand-in whose era has fallen behind', () =>
-  withSite({ settings: { 'diskless.collect.interval.ms': '1000' } }, async (site) => {
+  withFixture({ settings: { 'diskless.collect.interval.ms': '1000' } }, async (site) => {
     const { cluster, client } = site
     const roles = Map.groupBy(cluster.machines, ({ broker }) => broker.member.isController)
     const controller = must(roles.get(true)?.[0], 'A controller')

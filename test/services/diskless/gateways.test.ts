@@ -3,25 +3,28 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
-import { collect, Stage, valuesOf, type Http } from '../../edge/cluster/stage.ts'
+import { collect, HttpFixture, valuesOf, type Http } from '../../edge/cluster/stage.ts'
 import { JSON_BODY, jsonOf } from '../../edge/support.ts'
 import { SimConnection } from '../../sim/connection.ts'
 import {
   PROMPT,
   configure,
   packsOf,
-  withSite,
+  withFixture,
   zoneOf,
-  type Site,
-  type SiteOptions,
+  type Fixture,
+  type FixtureOptions,
 } from './support.ts'
 
 const CLICKS = '/v1/topics/clicks'
 const LARGE = 'x'.repeat(200_000)
 
-const withStage = (options: SiteOptions, scenario: (stage: Stage, site: Site) => Promise<void>) =>
-  withSite({ hasHttp: true, ...options }, async (site) => {
-    const stage = new Stage(site.cluster)
+const withGateways = (
+  options: FixtureOptions,
+  scenario: (stage: HttpFixture, site: Fixture) => Promise<void>,
+) =>
+  withFixture({ hasHttp: true, ...options }, async (site) => {
+    const stage = new HttpFixture(site.cluster)
     await scenario(stage, site)
     expect(stage.failures).toEqual([])
   })
@@ -34,7 +37,7 @@ const read = async (http: Http, from: number, query = ''): Promise<string[]> =>
   valuesOf(await (await http(`${CLICKS}/partitions/0/records?offset=${from}${query}`)).text())
 
 const TOOLS = { crypto: createCrypto(), compression: createCompression() }
-function batchOf({ cluster }: Site, text: string, options = {}): Uint8Array {
+function batchOf({ cluster }: Fixture, text: string, options = {}): Uint8Array {
   const value = new TextEncoder().encode(text)
   return buildBatch(
     [{ key: null, value, headers: [], timestampMs: cluster.clock.wallMs() }],
@@ -44,7 +47,7 @@ function batchOf({ cluster }: Site, text: string, options = {}): Uint8Array {
 }
 
 /** Counts the bytes that brokers send to other zones from now on. */
-function countCrossing({ cluster }: Site): { bytes: number } {
+function countCrossing({ cluster }: Fixture): { bytes: number } {
   const count = { bytes: 0 }
   const zones = new Map(cluster.machines.map(({ host, id }) => [host, zoneOf(id)]))
   const send = Reflect.get(SimConnection.prototype, 'write')
@@ -59,11 +62,11 @@ function countCrossing({ cluster }: Site): { bytes: number } {
 }
 
 test.each([
-  ['the gateway of a follower', (stage: Stage) => stage.builtIn(2)],
-  ['the gateway of its neighbour', (stage: Stage) => stage.builtIn(5)],
-  ['a standalone gateway', (stage: Stage) => stage.standalone({ zone: zoneOf(2) })],
+  ['the gateway of a follower', (stage: HttpFixture) => stage.builtIn(2)],
+  ['the gateway of its neighbour', (stage: HttpFixture) => stage.builtIn(5)],
+  ['a standalone gateway', (stage: HttpFixture) => stage.standalone({ zone: zoneOf(2) })],
 ])('%s reads its own writes, and keeps the bytes in its zone', (_, open) =>
-  withStage({ brokers: 5, configs: PROMPT }, async (stage, site) => {
+  withGateways({ brokers: 5, configs: PROMPT }, async (stage, site) => {
     const http = open(stage)
     await site.cluster.sleep(6000)
     await write(http, 'first')
@@ -87,7 +90,7 @@ test.each([
 )
 
 test.each(['lags', 'hangs'])('the leader serves a read while the follower %s', (fault) =>
-  withStage({ brokers: 5 }, async (stage, { cluster }) => {
+  withGateways({ brokers: 5 }, async (stage, { cluster }) => {
     const http = stage.builtIn(5)
     await write(http, 'a')
     expect(await read(http, 0)).toEqual(['a'])
@@ -98,7 +101,7 @@ test.each(['lags', 'hangs'])('the leader serves a read while the follower %s', (
 )
 
 test('a follower hides open and aborted transactions', () =>
-  withStage({}, async (stage, site) => {
+  withGateways({}, async (stage, site) => {
     const http = stage.builtIn(2)
     const tail = collect(await http(`${CLICKS}/tail?from=start`))
     await jsonOf(await post(http, '/v1/transactions', { records: { clicks: [{ value: 'a' }] } }))
@@ -117,7 +120,7 @@ test('a follower hides open and aborted transactions', () =>
   }))
 
 test('a transaction uploads the batches of a partition together, and keeps their order', () =>
-  withStage({}, async (stage, site) => {
+  withGateways({}, async (stage, site) => {
     const values = Array.from({ length: 100 }, (_, at) => String(at))
     const batches = values.map((value) => ({
       topic: 'clicks',
@@ -131,7 +134,7 @@ test('a transaction uploads the batches of a partition together, and keeps their
   }))
 
 test('a gateway with a zone uses the leader of an ordinary topic', () =>
-  withStage({}, async (stage, site) => {
+  withGateways({}, async (stage, site) => {
     await configure(site, 'storage.mode', 'disk')
     const http = stage.standalone({ zone: zoneOf(2) })
     await site.cluster.sleep(1000)
@@ -140,7 +143,7 @@ test('a gateway with a zone uses the leader of an ordinary topic', () =>
   }))
 
 test('concurrent requests for one partition share their packs', () =>
-  withStage({ configs: { 'max.message.bytes': '1000' } }, async (stage, site) => {
+  withGateways({ configs: { 'max.message.bytes': '1000' } }, async (stage, site) => {
     const http = stage.standalone()
     const values = Array.from({ length: 32 }, (_, at) => String(at).padStart(800, '0'))
     await Promise.all(values.map((value) => write(http, value)))
@@ -149,7 +152,7 @@ test('concurrent requests for one partition share their packs', () =>
   }))
 
 test('without brokers a gateway reads the archive, and its writes arrive later', () =>
-  withStage({ configs: PROMPT }, async (stage, site) => {
+  withGateways({ configs: PROMPT }, async (stage, site) => {
     const { cluster } = site
     await write(stage.builtIn(2), 'a')
     await cluster.until(() => packsOf(site).length === 0)

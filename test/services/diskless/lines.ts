@@ -1,6 +1,6 @@
 // A site whose cluster is the first of several histories.
 import { Line } from '../../simulator/histories/line.ts'
-import { PROMPT, withSite, type Site, type SiteOptions } from './support.ts'
+import { PROMPT, withFixture, type Fixture, type FixtureOptions } from './support.ts'
 
 /** The settings of a tiered topic that is not diskless. */
 export const TIERED = { ...PROMPT, 'storage.mode': 'disk', 'remote.storage.enable': 'true' }
@@ -8,8 +8,11 @@ export const TIERED = { ...PROMPT, 'storage.mode': 'disk', 'remote.storage.enabl
 const QUICK = { 'diskless.collect.interval.ms': '1000' }
 
 /** Runs a story, by default on a single broker. */
-export const withLine = (options: SiteOptions, story: (line: Line, site: Site) => Promise<void>) =>
-  withSite(
+export const withLine = (
+  options: FixtureOptions,
+  story: (line: Line, site: Fixture) => Promise<void>,
+) =>
+  withFixture(
     { brokers: 1, replicas: 1, ...options, settings: { ...QUICK, ...options.settings } },
     (site) =>
       story(new Line(site.cluster, { topics: [site.topic], kept: new Set(), count: 0 }), site),

@@ -7,7 +7,7 @@ import { Api, fetchBody } from '../../broker/requests.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { PROMPT, clientNear, configure, packsOf, restart, valuesOf } from './support.ts'
-import { withSite, zoneOf, type SiteOptions } from './support.ts'
+import { withFixture, zoneOf, type FixtureOptions } from './support.ts'
 
 test.each([
   ['app,ws_az=eu-1a', 'eu-1a'],
@@ -21,7 +21,7 @@ test.each([
 })
 
 test('a client with a zone does everything at the broker there, also in the archive', () =>
-  withSite({ configs: PROMPT }, async (site) => {
+  withFixture({ configs: PROMPT }, async (site) => {
     const { cluster, topic } = site
     const near = clientNear(site, 2)
     expect([await near.leaderOf(topic), await site.client.leaderOf(topic)]).toEqual([2, 1])
@@ -41,7 +41,7 @@ test('a client with a zone does everything at the broker there, also in the arch
   }))
 
 test('client.rack leads to the replica of the zone, also for archived records', () =>
-  withSite({ configs: PROMPT }, async (site) => {
+  withFixture({ configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
     await client.produce(topic, ['a'])
     await cluster.until(() => packsOf(site).length === 0)
@@ -51,7 +51,7 @@ test('client.rack leads to the replica of the zone, also for archived records', 
   }))
 
 test('a zone without a replica takes writes, and sends its consumers to the leader', () =>
-  withSite({ replicas: [[1]] }, async (site) => {
+  withFixture({ replicas: [[1]] }, async (site) => {
     const near = clientNear(site, 2)
     expect(await near.leaderOf(site.topic)).toBe(2)
     await near.produce(site.topic, ['a'])
@@ -64,7 +64,7 @@ test('the brokers of a zone fetch a pack once, and those of its uploader never',
     [1, 2, 3],
     [4, 5, 6],
   ]
-  return withSite({ brokers: 6, replicas }, async (site) => {
+  return withFixture({ brokers: 6, replicas }, async (site) => {
     const { client, topic } = site
     for (const value of ['a', 'b', 'c'])
       await Promise.all(
@@ -80,7 +80,7 @@ test('the brokers of a zone fetch a pack once, and those of its uploader never',
 })
 
 test('fetch limits, rolls and retention count real bytes, also after a restart', () =>
-  withSite({ configs: { 'segment.bytes': String(1 << 20) } }, async (site) => {
+  withFixture({ configs: { 'segment.bytes': String(1 << 20) } }, async (site) => {
     const { cluster, client, topic } = site
     for (let i = 0; i < 10; i++) {
       await client.produce(topic, ['x'.repeat(300_000)])
@@ -98,7 +98,7 @@ test('fetch limits, rolls and retention count real bytes, also after a restart',
   }))
 
 test('a search by time reads compressed packs, and append time reaches consumers', () =>
-  withSite({ configs: { 'compression.type': 'zstd' } }, async (site) => {
+  withFixture({ configs: { 'compression.type': 'zstd' } }, async (site) => {
     const { cluster, client, topic } = site
     const near = clientNear(site, 3)
     const search = async (timestamp: number) => {
@@ -119,7 +119,7 @@ test('a search by time reads compressed packs, and append time reaches consumers
   }))
 
 test('no partition starves in a fetch of many (Inkless 750)', () =>
-  withSite({ replicas: Array.from({ length: 100 }, () => [1]) }, async ({ client, topic }) => {
+  withFixture({ replicas: Array.from({ length: 100 }, () => [1]) }, async ({ client, topic }) => {
     const indexes = Array.from({ length: 100 }, (_, partition) => partition)
     await Promise.all(indexes.map((partition) => client.produceTo(2, topic, ['a'], { partition })))
     const topics = indexes.flatMap((partition) => fetchBody(topic, 0, { partition }).topics)
@@ -133,7 +133,7 @@ test('no partition starves in a fetch of many (Inkless 750)', () =>
   }))
 
 test.each(['lose', 'flip'] as const)('a pack that we %s is reported, and never skipped', (harm) =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, client, topic } = site
     const keys: string[] = []
     site.beforePut = (key) => void keys.push(key)
@@ -155,14 +155,14 @@ test.each(['lose', 'flip'] as const)('a pack that we %s is reported, and never s
 
 test('a mirror repairs packs, and takes writes while the primary store is down', () => {
   let spare: SimBucket | undefined
-  const options: SiteOptions = {
+  const options: FixtureOptions = {
     settings: { 'store.mirrors': 'spare=memory:' },
     configs: { 'tier.stores': 'main,spare' },
     prepare(machine, { scheduler, prng }) {
       machine.mirrors = { spare: (spare ??= new SimBucket(scheduler, prng.fork())) }
     },
   }
-  return withSite(options, async (site) => {
+  return withFixture(options, async (site) => {
     const { cluster, client, topic } = site
     await client.produce(topic, ['a'])
     await cluster.sleep(500)
@@ -185,7 +185,7 @@ test.each([
   ['the archive', 4000],
 ])('a batch that exceeds the cache arrives from %s in a store that takes %i ms', (from, slowMs) => {
   let delayMs = 0
-  const options: SiteOptions = {
+  const options: FixtureOptions = {
     settings: {
       'diskless.cache.bytes': '65536',
       'tier.cache.bytes': '0',
@@ -206,7 +206,7 @@ test.each([
       })
     },
   }
-  return withSite(options, async ({ cluster, client, topic }) => {
+  return withFixture(options, async ({ cluster, client, topic }) => {
     await client.produce(topic, ['x'.repeat(3_000_000)])
     const { log } = must(cluster.machine(1).broker.partitions.get(topic.topicId, 0), 'A leader')
     // The newest sealed segment stays on the disk.

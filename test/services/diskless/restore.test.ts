@@ -14,13 +14,13 @@ import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { PLAINTEXT, scanKeyUsage } from '../../../src/tier/encryption/key-usage.ts'
 import { ORDER_PREFIX, PACKS_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
-import { World } from '../transactions/producer.ts'
+import { TransactionFixture } from '../transactions/producer.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
 import { restoreTo } from '../../simulator/restored.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
-import { configure, packsOf, restart, sequenced, valuesOf, withSite } from './support.ts'
-import type { Site, SiteOptions } from './support.ts'
+import { configure, packsOf, restart, sequenced, valuesOf, withFixture } from './support.ts'
+import type { Fixture, FixtureOptions } from './support.ts'
 
 const QUICK = { 'tier.snapshot.interval.ms': '1000', 'diskless.collect.interval.ms': '1000' }
 const ALONE = { brokers: 1, replicas: [[1]], settings: QUICK }
@@ -32,20 +32,20 @@ const sharedIn = (bucket: SimBucket): string[] => [
 ]
 
 /** Gives each value its own pack and order object. */
-async function write({ cluster, client, topic }: Site, values: string): Promise<void> {
+async function write({ cluster, client, topic }: Fixture, values: string): Promise<void> {
   for (const value of values) {
     await client.produce(topic, [value])
     await cluster.sleep(2500)
   }
 }
 
-async function archive(site: Site): Promise<void> {
+async function archive(site: Fixture): Promise<void> {
   await configure(site, LAG, '1000')
   await site.cluster.until(() => sharedIn(site.cluster.bucket).length === 0)
   await configure(site, LAG, '600000')
 }
 
-async function deleteBelow({ client, topic }: Site, end: number): Promise<void> {
+async function deleteBelow({ client, topic }: Fixture, end: number): Promise<void> {
   const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, offset: end }] }]
   await client.call(1, Api.deleteRecords, 2, { topics, timeoutMs: 5000 })
 }
@@ -56,7 +56,7 @@ interface Restoring extends RestoreOptions {
 }
 
 /** Restores to a new machine, and leaves the cluster alone. */
-async function attempt({ cluster }: Site, options: Restoring) {
+async function attempt({ cluster }: Fixture, options: Restoring) {
   const { bucket = cluster.bucket, wrap = (store) => store } = options
   const machine = cluster.addMachine()
   const result = await restoreTo(cluster, machine, wrap(bucket.connect()), options)
@@ -64,7 +64,7 @@ async function attempt({ cluster }: Site, options: Restoring) {
 }
 
 /** Loses all disks, restores, and starts the result. A dry run must only predict it. */
-async function restore(site: Site, options: Restoring = {}) {
+async function restore(site: Fixture, options: Restoring = {}) {
   const { cluster } = site
   const { bucket = cluster.bucket } = options
   for (const machine of cluster.running) machine.wipe()
@@ -89,7 +89,7 @@ const hooked =
   }
 
 test('by default the cut is well within a minute, and its transactions are whole', () =>
-  withSite(
+  withFixture(
     {
       replicas: [
         [1, 2, 3],
@@ -98,7 +98,7 @@ test('by default the cut is well within a minute, and its transactions are whole
     },
     async (site) => {
       const { cluster, topic } = site
-      const world = new World(cluster, topic)
+      const world = new TransactionFixture(cluster, topic)
       const producer = await world.producer(2)
       const commits: { value: string; atMs: number }[] = []
       for (let n = 0; n < 24; n++) {
@@ -119,7 +119,7 @@ test('by default the cut is well within a minute, and its transactions are whole
   ))
 
 test('order and moments cost 0.2 PUTs a second for many partitions, and none when idle', () =>
-  withSite({ brokers: 1, replicas: Array.from({ length: 40 }, () => [1]) }, async (site) => {
+  withFixture({ brokers: 1, replicas: Array.from({ length: 40 }, () => [1]) }, async (site) => {
     const { cluster, client, topic } = site
     let puts = 0
     cluster.bucket.faults.plan(({ operation, key }) => {
@@ -137,7 +137,7 @@ test('order and moments cost 0.2 PUTs a second for many partitions, and none whe
   }))
 
 test.each([1, 3])('a clean stop of %i brokers loses nothing, not even producer state', (brokers) =>
-  withSite({ brokers, replicas: [[1, 2, 3].slice(0, brokers)] }, async (site) => {
+  withFixture({ brokers, replicas: [[1, 2, 3].slice(0, brokers)] }, async (site) => {
     const { cluster, client, topic } = site
     const batch = sequenced(site, 0)
     await client.produce(topic, batch)
@@ -149,7 +149,7 @@ test.each([1, 3])('a clean stop of %i brokers loses nothing, not even producer s
 )
 
 test('a tail continues the archive through a failover, changes of mode and a second restore', () =>
-  withSite({ settings: { ...QUICK, 'tier.restore.window.ms': '1000' } }, async (site) => {
+  withFixture({ settings: { ...QUICK, 'tier.restore.window.ms': '1000' } }, async (site) => {
     const { cluster } = site
     await write(site, 'a')
     await archive(site)
@@ -168,7 +168,7 @@ test('a tail continues the archive through a failover, changes of mode and a sec
   }))
 
 test('a tail can span segments, and --at sets its later records aside', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     for (let n = 0; n < 19; n++) await site.client.produce(site.topic, ['x'.repeat(1_000_000)])
     await write(site, 'a')
     const atMs = site.cluster.clock.wallMs() - 500
@@ -185,7 +185,7 @@ test.each([
   ['lose', ORDER_PREFIX, 1, /^clicks-0 loses offsets 1 to 1. No order object has them$/],
   ['flip', ORDER_PREFIX, 2, /order\/.* is damaged.*lacks their order or packs: clicks-0 2 to 2/],
 ] as const)('a restore loses only its offsets if we %s an object in %s', (harm, prefix, at, text) =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { bucket } = site.cluster
     await write(site, 'abc')
     bucket[harm](must(bucket.keys(prefix)[at], 'An object'), 12)
@@ -202,9 +202,9 @@ test.each([
   [ORDER_PREFIX, 4, /offsets 4 to 4.* count as aborted: producer \d+ from 3$/, ['a', 'b', 'd']],
 ])('later transactions stay if %s lacks object %i', (prefix, at, text, values) =>
   // The producer's timestamps are from 1970.
-  withSite({ ...ALONE, configs: { 'retention.ms': '-1' } }, async (site) => {
+  withFixture({ ...ALONE, configs: { 'retention.ms': '-1' } }, async (site) => {
     const { cluster, topic } = site
-    const world = new World(cluster, topic)
+    const world = new TransactionFixture(cluster, topic)
     const producer = await world.producer(2)
     // Each step gets its own order object. A plus commits, and a minus aborts.
     for (const step of 'ab+c-d+') {
@@ -219,7 +219,7 @@ test.each([
 )
 
 test('deleted records stay deleted, also inside a batch', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { cluster, client, topic } = site
     await write(site, 'a')
     await client.produce(topic, ['b', 'c'])
@@ -230,7 +230,7 @@ test('deleted records stay deleted, also inside a batch', () =>
   }))
 
 test.each(['records', 'topic'])('no object is left after a deletion of the %s', (cause) =>
-  withSite({ settings: QUICK }, async (site) => {
+  withFixture({ settings: QUICK }, async (site) => {
     const { cluster, client, topic } = site
     await write(site, 'ab')
     expect(sharedIn(cluster.bucket)).toHaveLength(4)
@@ -243,7 +243,7 @@ test.each(['records', 'topic'])('no object is left after a deletion of the %s', 
 test.each(['get order/', 'get packs/', 'put cluster.json'])(
   'the old cluster archives and collects just before a restore can %s',
   (step) =>
-    withSite({ settings: QUICK }, async (site) => {
+    withFixture({ settings: QUICK }, async (site) => {
       await write(site, 'ab')
       let racing: Promise<void> | undefined
       const wrap = hooked((request) =>
@@ -255,7 +255,7 @@ test.each(['get order/', 'get packs/', 'put cluster.json'])(
 )
 
 test.each([2, 3, 4, 5])('a restore that fails at its put %i can be repeated', (nth) =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     await write(site, 'ab')
     let puts = 0
     const wrap = hooked((request) => {
@@ -270,14 +270,14 @@ test.each([2, 3, 4, 5])('a restore that fails at its put %i can be repeated', (n
 
 test('a mirror keeps its tail while its archive lags behind the primary', () => {
   let spare: SimBucket | undefined
-  const options: SiteOptions = {
+  const options: FixtureOptions = {
     settings: { ...QUICK, 'store.mirrors': 'spare=memory:' },
     configs: { 'tier.stores': 'main,spare' },
     prepare(machine, { scheduler, prng }) {
       machine.mirrors = { spare: (spare ??= new SimBucket(scheduler, prng.fork())) }
     },
   }
-  return withSite(options, async (site) => {
+  return withFixture(options, async (site) => {
     const bucket = must(spare, 'A mirror')
     bucket.faults.plan(({ key }) => (key.endsWith('.seg') ? 'throttle' : null))
     await write(site, 'a')
@@ -291,14 +291,14 @@ test('a mirror keeps its tail while its archive lags behind the primary', () => 
 
 test.each(['main', 'spare'])('the cut in store %s moves on after it has missed a pack', (name) => {
   let spare: SimBucket | undefined
-  const options: SiteOptions = {
+  const options: FixtureOptions = {
     settings: { 'store.mirrors': 'spare=memory:' },
     configs: { 'tier.stores': 'main,spare' },
     prepare(machine, { scheduler, prng }) {
       machine.mirrors = { spare: (spare ??= new SimBucket(scheduler, prng.fork())) }
     },
   }
-  return withSite(options, async (site) => {
+  return withFixture(options, async (site) => {
     const { cluster } = site
     const bucket = name === 'main' ? cluster.bucket : must(spare, 'A mirror')
     await write(site, 'a')
@@ -314,7 +314,7 @@ test.each(['main', 'spare'])('the cut in store %s moves on after it has missed a
 })
 
 test('copyTails() copies a tail, and deletes the copy once the source has archived it', () =>
-  withSite({ settings: QUICK }, async (site) => {
+  withFixture({ settings: QUICK }, async (site) => {
     const { bucket: source, scheduler, prng } = site.cluster
     const bucket = new SimBucket(scheduler, prng.fork())
     const stores = { crypto: TOOLS.crypto, from: source.connect(), to: bucket.connect() }
@@ -333,19 +333,22 @@ test('copyTails() copies a tail, and deletes the copy once the source has archiv
 
 test('order objects and packs are encrypted, and count for their key', () => {
   const wrap = (store: ObjectStore) => encryptedStore(store, keyringOf(1))
-  return withSite({ ...ALONE, prepare: (machine) => (machine.wrapStore = wrap) }, async (site) => {
-    const { bucket } = site.cluster
-    await write(site, 'a')
-    await restore(site, { wrap })
-    expect(await valuesOf(site)).toEqual(['a'])
-    for (const machine of site.cluster.running) machine.wipe()
-    await site.cluster.sleep(2000)
-    for (const key of bucket.keys()) if (!sharedIn(bucket).includes(key)) bucket.lose(key)
-    const keyIds: string[] = []
-    await scanKeyUsage(bucket.connect(), (id) => keyIds.push(id))
-    expect(keyIds).toHaveLength(2)
-    expect(keyIds).not.toContain(PLAINTEXT)
-  })
+  return withFixture(
+    { ...ALONE, prepare: (machine) => (machine.wrapStore = wrap) },
+    async (site) => {
+      const { bucket } = site.cluster
+      await write(site, 'a')
+      await restore(site, { wrap })
+      expect(await valuesOf(site)).toEqual(['a'])
+      for (const machine of site.cluster.running) machine.wipe()
+      await site.cluster.sleep(2000)
+      for (const key of bucket.keys()) if (!sharedIn(bucket).includes(key)) bucket.lose(key)
+      const keyIds: string[] = []
+      await scanKeyUsage(bucket.connect(), (id) => keyIds.push(id))
+      expect(keyIds).toHaveLength(2)
+      expect(keyIds).not.toContain(PLAINTEXT)
+    },
+  )
 })
 
 /** One batch for each digit, which is its epoch. The last one is also the writer's. */
@@ -389,7 +392,7 @@ test.each<[string, Partial<Seam>, Piece[], string]>([
 })
 
 test.each([false, true])('the order goes on past a pack that no store has: mirror %s', (has) =>
-  withSite(
+  withFixture(
     {
       ...ALONE,
       settings: { ...QUICK, ...(has && { 'store.mirrors': 'spare=memory:' }) },

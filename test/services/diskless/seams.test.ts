@@ -11,25 +11,25 @@ import { avro, serializer } from '../iceberg/support.ts'
 import * as user from '../links/actions.ts'
 import * as links from '../links/regions.ts'
 import * as queue from '../queues/consumer.ts'
-import { World } from '../transactions/producer.ts'
+import { TransactionFixture } from '../transactions/producer.ts'
 import { succeeded } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { PROMPT, clientNear, configure, packsOf, restart, sequenced, valuesOf } from './support.ts'
-import { withSite, type Site, type SiteOptions } from './support.ts'
+import { withFixture, type Fixture, type FixtureOptions } from './support.ts'
 
 const ALONE = { brokers: 1, replicas: 1 }
 
-async function archive(site: Site): Promise<void> {
+async function archive(site: Fixture): Promise<void> {
   await configure(site, 'tier.upload.max.lag.ms', '1000')
   await site.cluster.until(() => packsOf(site).length === 0)
 }
 
 test.each([1, 2])('a stand-in hides open and aborted transactions, v%i (AutoMQ 2920)', (version) =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, client, topic } = site
-    const world = new World(cluster, topic)
+    const world = new TransactionFixture(cluster, topic)
     const app = await world.producer(version)
     app.client.clientId = clientNear(site, 2).clientId
     client.clientId = clientNear(site, 3).clientId
@@ -51,7 +51,7 @@ test.each([1, 2])('a stand-in hides open and aborted transactions, v%i (AutoMQ 2
 )
 
 test('a worker with a zone is sent to the leader, and its rejected job is a dead letter', () =>
-  withSite({ settings: { 'default.storage.mode': 'bucket' } }, async (site) => {
+  withFixture({ settings: { 'default.storage.mode': 'bucket' } }, async (site) => {
     const { cluster, client, topic } = site
     const configs = { 'errors.deadletterqueue.group.enable': 'true' }
     const dead = await client.createTopic('dlq.clicks', { configs })
@@ -74,7 +74,7 @@ test('a worker with a zone is sent to the leader, and its rejected job is a dead
   }))
 
 test('a broker without a replica validates schemas before the upload', () =>
-  withSite({ replicas: [[1]] }, async (site) => {
+  withFixture({ replicas: [[1]] }, async (site) => {
     const { cluster, client, topic } = site
     const schema = avro(['id', 'int'])
     const good = serializer(await new Lake(cluster, topic, 1).register(schema), schema)({ id: 1 })
@@ -98,7 +98,7 @@ test('a stand-in applies quotas to the real bytes, and ACLs', () => {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'allow.everyone.if.no.acl.found': 'true',
   }
-  return withSite({ settings }, async (site) => {
+  return withFixture({ settings }, async (site) => {
     const { cluster, client, topic } = site
     const near = clientNear(site, 2)
     const entity = [{ entityType: 'client-id', entityName: near.clientId }]
@@ -126,10 +126,10 @@ test('a stand-in applies quotas to the real bytes, and ACLs', () => {
 
 test('an encrypted bucket has no plaintext, and its packs outlast a new master key', () => {
   let keyring = keyringOf(1)
-  const prepare: SiteOptions['prepare'] = (machine) => {
+  const prepare: FixtureOptions['prepare'] = (machine) => {
     machine.wrapStore = (store) => encryptedStore(store, keyring)
   }
-  return withSite({ prepare }, async (site) => {
+  return withFixture({ prepare }, async (site) => {
     const { bucket } = site.cluster
     const leaks = () =>
       bucket.keys('').filter((key) => Buffer.from(bucket.peek(key) ?? []).includes('secret'))
@@ -144,7 +144,7 @@ test('an encrypted bucket has no plaintext, and its packs outlast a new master k
 })
 
 test('an Iceberg table gets each committed record, from packs and from the archive', () =>
-  withSite({ ...ALONE, configs: PROMPT }, async (site) => {
+  withFixture({ ...ALONE, configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
     const lake = new Lake(cluster, topic, 1)
     await client.produce(topic, ['archived'])
@@ -156,7 +156,7 @@ test('an Iceberg table gets each committed record, from packs and from the archi
   }))
 
 test.each([{}, PROMPT])('a link copies to a diskless mirror, fails over and back: %o', (configs) =>
-  withSite({ ...ALONE, configs }, async (site) => {
+  withFixture({ ...ALONE, configs }, async (site) => {
     const { cluster: east, client, topic } = site
     const west = await east.region('west')
     await client.produce(topic, ['a'])

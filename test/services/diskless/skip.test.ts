@@ -6,14 +6,14 @@ import { ClusterAction } from '../../../src/wire/cluster-admin.ts'
 import { Api } from '../../broker/authorization/secured.ts'
 import { transact } from '../links/actions.ts'
 import { committed } from '../links/regions.ts'
-import { World } from '../transactions/producer.ts'
+import { TransactionFixture } from '../transactions/producer.ts'
 import { simulate } from '../../simulator/simulation.ts'
-import { clientNear, packsOf, restart, withSite } from './support.ts'
+import { clientNear, packsOf, restart, withFixture } from './support.ts'
 
 test('a skip costs only the lost batches that it names, and an outage is no loss', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, client, topic } = site
-    const world = new World(cluster, topic)
+    const world = new TransactionFixture(cluster, topic)
     const app = await world.producer(2)
     const keys: string[] = []
     site.beforePut = (key) => void keys.push(key)

@@ -7,7 +7,7 @@ import {
 } from '../../../src/services/diskless/broker/clients/request-window.ts'
 import { judgeData } from '../../../src/cli/doctor/data-checks.ts'
 import { Api } from '../../broker/requests.ts'
-import { verdictOf, withSite } from './support.ts'
+import { verdictOf, withFixture } from './support.ts'
 
 /** A client library with its application. The defaults are those of Java. */
 interface Model {
@@ -89,7 +89,7 @@ test.each(
 })
 
 test('the log, the verdict and the doctor name a held producer with settings for its library', () =>
-  withSite({ brokers: 1, replicas: 1 }, async (site) => {
+  withFixture({ brokers: 1, replicas: 1 }, async (site) => {
     const { cluster, topic } = site
     const plain = await site.client.createTopic('plain', { replicas: 1 })
     const untilMs = cluster.nowMs + 45_000
@@ -121,7 +121,7 @@ test('the log, the verdict and the doctor name a held producer with settings for
   }))
 
 test('a broker reports ten producers at most, and logs a hundred', () =>
-  withSite({ brokers: 1, replicas: 1 }, async (site) => {
+  withFixture({ brokers: 1, replicas: 1 }, async (site) => {
     const { cluster, topic } = site
     site.beforePut = () => cluster.sleep(900)
     const untilMs = cluster.nowMs + 25_000

@@ -5,18 +5,26 @@ import { crc32cRange } from '../../../src/base/crc32c.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { Field, putInt32 } from '../../../src/record/header.ts'
 import { Api, produceBody } from '../../broker/requests.ts'
-import { World } from '../transactions/producer.ts'
+import { TransactionFixture } from '../transactions/producer.ts'
 import { encodeBatch } from '../../simulator/records.ts'
-import { PROMPT, clientNear, packsOf, restart, sequenced, valuesOf, withSite } from './support.ts'
-import { zoneOf, type SiteOptions } from './support.ts'
+import {
+  PROMPT,
+  clientNear,
+  packsOf,
+  restart,
+  sequenced,
+  valuesOf,
+  withFixture,
+} from './support.ts'
+import { zoneOf, type FixtureOptions } from './support.ts'
 
 test.each([
   ['closes its connection', 30_000, 1000],
   ['has timed out', 1000, 30_000],
 ])('the batch of a client that %s stays out of its next transaction', (_, timeoutMs, closeMs) =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, topic } = site
-    const world = new World(cluster, topic)
+    const world = new TransactionFixture(cluster, topic)
     const app = await world.producer(1)
     const hasty = Object.assign(cluster.newClient('hasty'), { requestTimeoutMs: closeMs })
     const body = produceBody(topic, app.batch(topic, 'aborted'), { timeoutMs })
@@ -34,7 +42,7 @@ test.each([
 )
 
 test('an abandoned batch does not follow its own retry', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const { cluster, client, topic } = site
     client.requestTimeoutMs = 1000
     site.beforePut = () => cluster.sleep(3000)
@@ -46,7 +54,7 @@ test('an abandoned batch does not follow its own retry', () =>
   }))
 
 test.each([1, 3])('acks=0 outlasts its connection and a clean stop of one in %i', (brokers) =>
-  withSite({ brokers, replicas: brokers }, async (site) => {
+  withFixture({ brokers, replicas: brokers }, async (site) => {
     const { cluster, client, topic } = site
     site.beforePut = () => cluster.sleep(500)
     await client.produceTo(1, topic, ['a'])
@@ -72,7 +80,7 @@ const CASES = ROUTES.flatMap((route) => FAULTS.map((fault) => [route, fault] as 
 
 test.each(CASES)('a consumer with %s leaves a stand-in with %s', (route, fault) => {
   let storeless = -1
-  const prepare: SiteOptions['prepare'] = (machine, cluster) => {
+  const prepare: FixtureOptions['prepare'] = (machine, cluster) => {
     const { wrapStore } = machine
     const refuse = async () => {
       if (fault === 'a slowly failing store') await cluster.sleep(1000)
@@ -84,7 +92,7 @@ test.each(CASES)('a consumer with %s leaves a stand-in with %s', (route, fault) 
       get: (...call) => (machine.id === storeless ? refuse() : store.get(...call)),
     })
   }
-  return withSite({ prepare }, async (site) => {
+  return withFixture({ prepare }, async (site) => {
     const { cluster, client } = site
     const others = cluster.machines.filter(({ broker }) => !broker.member.isController)
     const [leader, standIn] = [must(others[0], 'A broker'), must(others[1], 'Another')]
@@ -112,7 +120,7 @@ test.each(CASES)('a consumer with %s leaves a stand-in with %s', (route, fault) 
 })
 
 test('pauses cause no false offset, and no client sticks (Jepsen on Bufstream)', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const near = clientNear(site, 2)
     for (const [i, machine] of site.cluster.machines.entries()) {
       const sending = near.produce(site.topic, sequenced(site, i))
@@ -126,7 +134,7 @@ test('pauses cause no false offset, and no client sticks (Jepsen on Bufstream)',
   }))
 
 test('one pack spans more than 2³¹ offsets, and is archived (AutoMQ 3339)', () =>
-  withSite({ brokers: 1, replicas: 1, configs: PROMPT }, async (site) => {
+  withFixture({ brokers: 1, replicas: 1, configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
     const { partitions, log } = cluster.machine(1).broker
     const { writer } = must(partitions.diskless?.loaded(), 'The service runs')

@@ -16,7 +16,7 @@ export const zoneOf = (id: number): string => `zone-${'abc'.charAt((id - 1) % 3)
 export const PROMPT = { 'tier.upload.max.lag.ms': '1000' }
 
 /** The cluster of one test. */
-export interface Site {
+export interface Fixture {
   readonly cluster: SimCluster
   readonly client: SimClient
   /** Broker 1 leads its first partition, unless the test gives other replicas. */
@@ -29,16 +29,16 @@ export interface Site {
   readonly gets: { readonly broker: number; readonly key: string }[]
 }
 
-type Hooks = Pick<Site, 'beforePut' | 'puts' | 'gets'>
+type Hooks = Pick<Fixture, 'beforePut' | 'puts' | 'gets'>
 
 /** The deviations of one test. */
-export interface SiteOptions extends Omit<SimClusterOptions, 'settings'>, TopicOptions {
+export interface FixtureOptions extends Omit<SimClusterOptions, 'settings'>, TopicOptions {
   readonly settings?: Readonly<Record<string, string>>
   readonly prepare?: (machine: Machine, cluster: SimCluster) => void
 }
 
 /** Runs `scenario` in virtual time. */
-export function withSite(options: SiteOptions, scenario: (site: Site) => Promise<void>) {
+export function withFixture(options: FixtureOptions, scenario: (site: Fixture) => Promise<void>) {
   const settings = (id: number) => ({
     'store.url': 's3://bucket',
     'broker.rack': zoneOf(id),
@@ -82,7 +82,7 @@ const observed = (store: ObjectStore, broker: number, hooks: Hooks): ObjectStore
 })
 
 /** Delays the next upload and its repetitions, and then fails them if `fails`. */
-export function disturbNext(site: Site, delayMs: number, fails = false): void {
+export function disturbNext(site: Fixture, delayMs: number, fails = false): void {
   const earlier = site.beforePut
   const started = new Set(site.puts)
   let disturbed: string | undefined
@@ -95,19 +95,19 @@ export function disturbNext(site: Site, delayMs: number, fails = false): void {
 }
 
 /** The keys of all packs with batches. */
-export const packsOf = ({ cluster }: Site): string[] =>
+export const packsOf = ({ cluster }: Fixture): string[] =>
   cluster.bucket.keys(PACKS_PREFIX).filter(hasBatches)
 
 /** The health of the cluster, as its last broker sees it. */
-export const verdictOf = ({ cluster }: Site) =>
+export const verdictOf = ({ cluster }: Fixture) =>
   cluster.machine(cluster.machines.length).broker.probes.verdict()
 
 /** The values of a partition. */
-export const valuesOf = async ({ client, topic }: Site, partition = 0): Promise<string[]> =>
+export const valuesOf = async ({ client, topic }: Fixture, partition = 0): Promise<string[]> =>
   (await client.readAll(topic, partition)).map(({ value }) => value)
 
 /** A batch of one idempotent producer. Its value is its sequence by default. */
-export const sequenced = ({ cluster }: Site, baseSequence: number, value = `${baseSequence}`) =>
+export const sequenced = ({ cluster }: Fixture, baseSequence: number, value = `${baseSequence}`) =>
   encodeBatch([{ key: 'k', value }], cluster.clock.wallMs(), {
     producerId: 7,
     producerEpoch: 0,
@@ -115,7 +115,7 @@ export const sequenced = ({ cluster }: Site, baseSequence: number, value = `${ba
   })
 
 /** A client that names the zone of broker `id`. */
-export function clientNear({ cluster }: Site, id: number): SimClient {
+export function clientNear({ cluster }: Fixture, id: number): SimClient {
   const client = cluster.newClient(`near-${id}`)
   client.clientId = `shop,ws_az=${zoneOf(id)}`
   return client
@@ -123,7 +123,7 @@ export function clientNear({ cluster }: Site, id: number): SimClient {
 
 /** Changes a setting of the topic. Null deletes it. */
 export async function configure(
-  { cluster, client, topic }: Site,
+  { cluster, client, topic }: Fixture,
   name: string,
   value: string | null,
 ) {
@@ -139,7 +139,7 @@ export async function configure(
 }
 
 /** Stops and starts all brokers, which empties their caches. */
-export async function restart({ cluster }: Site): Promise<void> {
+export async function restart({ cluster }: Fixture): Promise<void> {
   await Promise.all(cluster.running.map((machine) => machine.stop()))
   await cluster.startAll()
   await cluster.sleep(4000)

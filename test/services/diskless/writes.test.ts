@@ -5,13 +5,13 @@ import { placeholderOf } from '../../../src/record/placeholder.ts'
 import { RETRIABLE } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { PROMPT, configure, disturbNext, packsOf, sequenced } from './support.ts'
-import { valuesOf, withSite, type Site } from './support.ts'
+import { valuesOf, withFixture, type Fixture } from './support.ts'
 
-const send = (site: Site, broker: number, sequence: number, value?: string) =>
+const send = (site: Fixture, broker: number, sequence: number, value?: string) =>
   site.client.produceTo(broker, site.topic, sequenced(site, sequence, value), { timeoutMs: 30_000 })
 
 test('any broker takes a batch, and the replicas store only its placeholder', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     const value = 'x'.repeat(16_000)
     for (const id of [1, 2, 3])
       expect(await send(site, id, id - 1, value)).toMatchObject({
@@ -24,7 +24,7 @@ test('any broker takes a batch, and the replicas store only its placeholder', ()
   }))
 
 test('uploads overlap, and a slow one keeps its place (Redpanda 30429)', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     disturbNext(site, 3000)
     const first = site.client.produceTo(2, site.topic, ['a'])
     await site.cluster.sleep(10)
@@ -36,7 +36,7 @@ test('uploads overlap, and a slow one keeps its place (Redpanda 30429)', () =>
   }))
 
 test('no batch overtakes one whose upload has failed (Redpanda 30937)', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     disturbNext(site, 1000, true)
     const first = send(site, 2, 0)
     await site.cluster.sleep(10)
@@ -52,7 +52,7 @@ test('no batch overtakes one whose upload has failed (Redpanda 30937)', () =>
   }))
 
 test('a retry through another broker is a duplicate only if its records are the same', () =>
-  withSite({}, async (site) => {
+  withFixture({}, async (site) => {
     site.cluster.bucket.faults.failNth('put', 1, 'lost', 'packs/')
     await send(site, 2, 0)
     expect(await send(site, 3, 0)).toMatchObject({ errorCode: 0, baseOffset: 0 })
@@ -62,7 +62,7 @@ test('a retry through another broker is a duplicate only if its records are the 
   }))
 
 test('a topic changes its mode both ways under writes, and knows their retries (Inkless 615)', () =>
-  withSite({ configs: PROMPT }, async (site) => {
+  withFixture({ configs: PROMPT }, async (site) => {
     disturbNext(site, 2000)
     const sending = [send(site, 1, 0), send(site, 1, 1)]
     await site.cluster.sleep(10)
@@ -83,7 +83,7 @@ test('a topic changes its mode both ways under writes, and knows their retries (
   }))
 
 test('a silent store costs bounded memory and retriable errors, and delays no other topic', () =>
-  withSite({ settings: { 'diskless.buffer.bytes': '100000' } }, async (site) => {
+  withFixture({ settings: { 'diskless.buffer.bytes': '100000' } }, async (site) => {
     const { cluster, client, topic } = site
     const fast = await client.createTopic('fast', { replicas: [[1, 2, 3]] })
     const other = cluster.newClient('other')
@@ -108,7 +108,7 @@ test('a silent store costs bounded memory and retriable errors, and delays no ot
   }))
 
 test('a broker uploads four packs a second for all its partitions, and none while idle', () =>
-  withSite({ partitions: 30, replicas: 3 }, async (site) => {
+  withFixture({ partitions: 30, replicas: 3 }, async (site) => {
     const { cluster, client, topic } = site
     const sending = []
     for (let i = 0; i < 200; i++) {
@@ -121,7 +121,7 @@ test('a broker uploads four packs a second for all its partitions, and none whil
   }))
 
 test('bad batches and forged placeholders are refused before any upload', () =>
-  withSite({ configs: { 'max.message.bytes': '1000' } }, async (site) => {
+  withFixture({ configs: { 'max.message.bytes': '1000' } }, async (site) => {
     const place = { era: 1, nonce: '0'.repeat(16), isEncrypted: false, isSuccessor: false }
     const forged = placeholderOf(sequenced(site, 0), { ...place, position: 8 })
     const codeOf = async (batch: Uint8Array, partition = 0) =>
@@ -135,7 +135,7 @@ test('bad batches and forged placeholders are refused before any upload', () =>
   }))
 
 test('the default mode leaves out compacted topics, which refuse the setting', () =>
-  withSite({ settings: { 'default.storage.mode': 'bucket' } }, async (site) => {
+  withFixture({ settings: { 'default.storage.mode': 'bucket' } }, async (site) => {
     const { client } = site
     const configs = { 'cleanup.policy': 'compact' }
     await client.produce(await client.createTopic('compacted', { configs }), ['a'])

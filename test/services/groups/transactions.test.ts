@@ -32,7 +32,7 @@ const requestOf = (offset: number, { partition = 0, ...options }: Options): Comm
 })
 
 /** A coordinator of group `g`. Each call runs until it has its response. */
-class Bed {
+class Fixture {
   readonly broker: Broker
   readonly clock: Broker['clock']
   readonly coordinator: Broker['coordinator']
@@ -80,17 +80,17 @@ class Bed {
   }
 
   /** A successor on a copy of the log. */
-  async replayed(): Promise<Bed> {
+  async replayed(): Promise<Fixture> {
     const log = new MemoryLog()
     for (const [partition, batches] of this.log.batches) {
       for (const { bytes } of batches) await log.append(partition, bytes)
     }
-    return new Bed({ partitions: this.broker.partitions }, { log }).lead()
+    return new Fixture({ partitions: this.broker.partitions }, { log }).lead()
   }
 }
 
-const start = (limits: ConstructorParameters<typeof Broker>[0] = {}): Promise<Bed> =>
-  new Bed({ partitions: 1, ...limits }).lead()
+const start = (limits: ConstructorParameters<typeof Broker>[0] = {}): Promise<Fixture> =>
+  new Fixture({ partitions: 1, ...limits }).lead()
 
 describe('an offset in a transaction', () => {
   test.each([
@@ -223,7 +223,7 @@ describe('an offset in a transaction', () => {
     expect(bed.broker.state()).toHaveLength(2)
   })
 
-  test.each<[string, (bed: Bed) => unknown]>([
+  test.each<[string, (bed: Fixture) => unknown]>([
     ['group', (bed) => bed.coordinator.delete('g')],
     ['offset', (bed) => deleteOffsets(bed.coordinator, 'g', [{ topic: 'orders', partition: 0 }])],
     ['topic', (bed) => bed.coordinator.topicsDeleted(new Set(['orders']))],
@@ -250,7 +250,7 @@ describe('an offset in a transaction', () => {
     await bed.plain(5)
     await bed.clock.pass(1)
     await bed.stage(1, 9)
-    const grown = await new Bed({ partitions: 2 }, { log: bed.log }).lead()
+    const grown = await new Fixture({ partitions: 2 }, { log: bed.log }).lead()
     expect(grown.coordinator.runtime.partitionFor('g')).toBe(1)
     expect(await grown.fetch()).toEqual({ code: E.COORDINATOR_LOAD_IN_PROGRESS })
     expect(await grown.end(1, true)).toBe(0)

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { icebergPrefix } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { TIERED, coldCopy, withLine } from '../diskless/lines.ts'
-import { configure, type Site } from '../diskless/support.ts'
+import { configure, type Fixture } from '../diskless/support.ts'
 import type { Line } from '../../simulator/histories/line.ts'
 import { tableProblems } from '../../simulator/histories/services.ts'
 import { EAGER } from './lake.ts'
@@ -13,13 +13,13 @@ const UNTIERED = { ...EAGER, 'storage.mode': 'disk' }
 const LAGGING = { ...TIERED, ...EAGER, 'tier.upload.max.lag.ms': '600000' }
 
 /** Produces each value, and gives the table time to take them. */
-async function produce({ cluster }: Line, { topic }: Site, ...values: string[]): Promise<void> {
+async function produce({ cluster }: Line, { topic }: Fixture, ...values: string[]): Promise<void> {
   for (const value of values) await cluster.client.produce(topic, [value])
   await cluster.sleep(2500)
 }
 
 /** Checks the table against the log, and returns the values that it has set aside. */
-async function settle(line: Line, { cluster: { bucket }, topic }: Site): Promise<unknown[]> {
+async function settle(line: Line, { cluster: { bucket }, topic }: Fixture): Promise<unknown[]> {
   await line.cluster.sleep(20_000)
   expect(await tableProblems(line, bucket, topic)).toEqual([])
   const keys = bucket.keys(`${icebergPrefix(topic.topicId)}aside/`)

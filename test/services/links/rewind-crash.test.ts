@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
-import { EVICTED, LOCAL, Stage, TIERED, alter } from './rewind-stage.ts'
+import { EVICTED, LOCAL, Fixture, TIERED, alter } from './rewind-stage.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REWIND_SEEDS'] ?? 4) }, (_, at) => at + 1)
 
 test('A replica that has missed two rewinds applies the lower one', () =>
-  Stage.run(LOCAL, {}, async (stage, c) => {
+  Fixture.run(LOCAL, {}, async (stage, c) => {
     await stage.write(20)
     c.machine(3).kill()
     await c.sleep(3000)
@@ -22,7 +22,7 @@ test('A replica that has missed two rewinds applies the lower one', () =>
   }))
 
 test('A rewound log keeps its last epoch, by which a seal ranks it', () =>
-  Stage.run(LOCAL, {}, async (stage, c) => {
+  Fixture.run(LOCAL, {}, async (stage, c) => {
     await stage.write(10)
     c.machine(1).kill()
     await c.sleep(3000)
@@ -34,7 +34,7 @@ test('A rewound log keeps its last epoch, by which a seal ranks it', () =>
   }))
 
 test('Local records are rewound while the stores are down, also in the first segment', () =>
-  Stage.run(EVICTED, {}, async (stage, c) => {
+  Fixture.run(EVICTED, {}, async (stage, c) => {
     await stage.write(20, 7)
     await stage.finish(7, 'commit')
     await c.sleep(8000)
@@ -50,7 +50,7 @@ test('Local records are rewound while the stores are down, also in the first seg
   }))
 
 test('Evicted records are rewound and read through the mirror while the primary is down', () =>
-  Stage.run(EVICTED, {}, async (stage, c) => {
+  Fixture.run(EVICTED, {}, async (stage, c) => {
     await stage.write(40)
     await c.sleep(8000)
     c.bucket.faults.window('refusal', c.nowMs)
@@ -62,24 +62,28 @@ test('Evicted records are rewound and read through the mirror while the primary 
   }))
 
 test.each([0, 5000])('A replica that began %i ms ago knows the transactions of the archive', (ms) =>
-  Stage.run({ ...TIERED, 'tier.upload.max.lag.ms': '600000' }, { brokers: 4 }, async (stage, c) => {
-    await stage.write(20, 7)
-    await stage.finish(7, 'commit')
-    await c.sleep(8000)
-    const move = { topic: 'orders', index: 0, replicas: [1, 2, 4] }
-    await c.machine(1).broker.member.controller.reassign([move], false)
-    await c.sleep(ms)
-    await stage.rewind(20)
-    await c.sleep(5000)
-    expect(stage.replicas.at(-1)?.log.localStart).toBeGreaterThan(0)
-    await stage.check()
-  }),
+  Fixture.run(
+    { ...TIERED, 'tier.upload.max.lag.ms': '600000' },
+    { brokers: 4 },
+    async (stage, c) => {
+      await stage.write(20, 7)
+      await stage.finish(7, 'commit')
+      await c.sleep(8000)
+      const move = { topic: 'orders', index: 0, replicas: [1, 2, 4] }
+      await c.machine(1).broker.member.controller.reassign([move], false)
+      await c.sleep(ms)
+      await stage.rewind(20)
+      await c.sleep(5000)
+      expect(stage.replicas.at(-1)?.log.localStart).toBeGreaterThan(0)
+      await stage.check()
+    },
+  ),
 )
 
 test.each(['before', 'after'])(
   'A restore %s the archive has followed lacks the void records',
   (when) =>
-    Stage.run(TIERED, { brokers: 1 }, async (stage, c) => {
+    Fixture.run(TIERED, { brokers: 1 }, async (stage, c) => {
       await stage.write(20)
       await stage.checkArchives()
       let isFailing = when === 'before'
@@ -104,7 +108,7 @@ test.each(['before', 'after'])(
 
 test('A compacted topic and its archives are rewound behind the cleaned part', () => {
   const compacted = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0.01' }
-  return Stage.run({ ...TIERED, ...compacted }, {}, async (stage, c) => {
+  return Fixture.run({ ...TIERED, ...compacted }, {}, async (stage, c) => {
     await stage.write(20)
     await alter(c, 'orders', 'writable')
     await c.until(() => stage.replicas.every(({ log }) => log.purgeOffset.cleanedTo === 20))
@@ -122,7 +126,7 @@ test('A compacted topic and its archives are rewound behind the cleaned part', (
 })
 
 test('A replica whose segment is damaged before the end copies the log again', () =>
-  Stage.run(LOCAL, {}, async (stage, c) => {
+  Fixture.run(LOCAL, {}, async (stage, c) => {
     await stage.write(30)
     await c.machine(3).stop()
     const { files } = c.machine(3)
@@ -138,7 +142,7 @@ test('A replica whose segment is damaged before the end copies the log again', (
   }))
 
 test('An end inside a merged segment is found', () =>
-  Stage.run(EVICTED, { brokers: 1 }, async (stage, c) => {
+  Fixture.run(EVICTED, { brokers: 1 }, async (stage, c) => {
     while ((stage.head(c.bucket)?.entries[0]?.end ?? 0) < 20)
       await stage.write(5, 7).then(() => stage.finish(7, 'commit'))
     await c.sleep(3000)
@@ -149,7 +153,7 @@ test('An end inside a merged segment is found', () =>
   }))
 
 test('A hundred rewinds take less than a second', () =>
-  Stage.run(LOCAL, {}, async (_, c) => {
+  Fixture.run(LOCAL, {}, async (_, c) => {
     const topic = await c.client.createTopic('wide', { partitions: 100 })
     const rewinds = Array.from({ length: 100 }, (_, index) => [index, 1] as const)
     for (const [index] of [...rewinds, ...rewinds]) await c.client.produce(topic, ['v'], index)
@@ -166,7 +170,7 @@ test.each(SEEDS)(
   { timeout: 120_000 },
   (seed) => {
     const configs = [LOCAL, TIERED][seed % 4] ?? EVICTED
-    return Stage.run(configs, { seed }, async (stage, c) => {
+    return Fixture.run(configs, { seed }, async (stage, c) => {
       const pick = <T>(items: readonly T[]): T => must(items[c.prng.below(items.length)], 'An item')
       for (let round = 0; round < 4; round++) {
         if (pick([true, false, false])) pick(c.running).kill()

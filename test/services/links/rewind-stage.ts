@@ -69,7 +69,7 @@ const textsOf = (records: readonly (Step | FetchedRecord)[], from: number): stri
     offset >= from && value?.startsWith('v') ? `${offset}=${value}` : [],
   )
 
-export class Stage {
+export class Fixture {
   readonly c: SimCluster
   readonly topic: TopicRef
   readonly spare: SimBucket
@@ -88,7 +88,7 @@ export class Stage {
   static run(
     configs: Record<string, string>,
     options: SimClusterOptions,
-    scenario: (stage: Stage, c: SimCluster) => Promise<void>,
+    scenario: (stage: Fixture, c: SimCluster) => Promise<void>,
   ): Promise<void> {
     return SimCluster.run({ settings: SETTINGS, start: false, ...options }, async (c) => {
       const spare = new SimBucket(c.scheduler, c.prng.fork())
@@ -99,7 +99,7 @@ export class Stage {
       await c.sleep(200)
       await alter(c, topic.name, 'frozen')
       await c.sleep(200)
-      await scenario(new Stage(c, topic, spare), c)
+      await scenario(new Fixture(c, topic, spare), c)
     })
   }
 

@@ -1,7 +1,7 @@
 // Tests rewinds of logs and archives on simulated brokers.
 import { describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
-import { EVICTED, LOCAL, Stage, TIERED } from './rewind-stage.ts'
+import { EVICTED, LOCAL, Fixture, TIERED } from './rewind-stage.ts'
 
 describe.each([
   ['a local topic', LOCAL, 3],
@@ -10,7 +10,7 @@ describe.each([
   ['a single broker', EVICTED, 1],
 ])('a rewind of %s', (_, configs, brokers) => {
   test('reopens the transaction whose commit it takes back', () =>
-    Stage.run(configs, { brokers }, async (stage, c) => {
+    Fixture.run(configs, { brokers }, async (stage, c) => {
       await stage.write(2)
       await stage.write(8, 7)
       await stage.finish(7, 'commit')
@@ -33,7 +33,7 @@ describe.each([
     }))
 
   test('lowers the log start', () =>
-    Stage.run(configs, { brokers }, async (stage, c) => {
+    Fixture.run(configs, { brokers }, async (stage, c) => {
       await stage.write(30)
       await (await stage.leader()).deleteRecords(offset((stage.start = 20)))
       await c.sleep(4000)

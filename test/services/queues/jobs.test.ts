@@ -14,7 +14,7 @@ import { acl } from '../../security/acl/support.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { restoreTo } from '../../simulator/restored.ts'
 import { GROUP, ShareConsumer, configure, lettersIn, subscribe } from './consumer.ts'
-import { Yard } from './workers.ts'
+import { QueueFixture } from './workers.ts'
 
 const MINUTE_MS = 60_000
 const LIMIT = 'share.delivery.count.limit'
@@ -35,7 +35,7 @@ async function reject(queue: Queue, count: number, error?: string): Promise<void
 }
 
 test('work() outlasts an outage of 15 minutes, and keeps the job that never succeeds', () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     await yard.produce(['hopeless', ...names(20)])
     const upMs = cluster.nowMs + 15 * MINUTE_MS
     const sent: string[] = []
@@ -62,7 +62,7 @@ test.for([
   ['its batch, with two deliveries', '2', ['jobs']],
   ['another queue of its process', '4', ['jobs', 'more']],
 ] as const)('A job that kills its worker spares %s', ([, limit, topics]) =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     await configure(cluster.client, { [LIMIT]: limit })
     await yard.produce(['bad', ...names(7)])
     await yard.produce(names(3, 'more'), await cluster.client.createTopic('more'))
@@ -90,7 +90,7 @@ test.for([
 )
 
 test('A suspect waits for the running jobs, and a crash meanwhile costs it no delivery', () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['suspect'])
     // The second lease ends just after the worker has started another job.
@@ -110,7 +110,7 @@ test('A suspect waits for the running jobs, and a crash meanwhile costs it no de
   }))
 
 test('A delay and a suspicion survive a failover', () =>
-  Yard.run({ brokers: 3 }, async (yard, cluster) => {
+  QueueFixture.run({ brokers: 3 }, async (yard, cluster) => {
     const queue = yard.queue({ leaseMs: 1000 })
     await yard.produce(['later', 'suspect'])
     const [later = ''] = await queue.receive({ waitMs: 5000 })
@@ -129,7 +129,7 @@ test('A delay and a suspicion survive a failover', () =>
   }))
 
 test('Delayed jobs hold up no others, however many pass them', () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     await configure(cluster.client, { 'share.partition.max.record.locks': '100' })
     await yard.produce([...names(150, 'later'), ...names(600)])
     let done = 0
@@ -146,7 +146,7 @@ test('Delayed jobs hold up no others, however many pass them', () =>
   }))
 
 test('Dead jobs go back whole, to their queue only, and can die again', () =>
-  Yard.run({ brokers: 3 }, async (yard, cluster) => {
+  QueueFixture.run({ brokers: 3 }, async (yard, cluster) => {
     const [queue, other] = [yard.queue(), yard.queue({ group: 'other' })]
     // A topic of dead jobs must not start at its end.
     await configure(cluster.client, { 'share.auto.offset.reset': 'latest' })
@@ -189,7 +189,7 @@ test('Dead jobs go back whole, to their queue only, and can die again', () =>
   }))
 
 test('Until the cluster is upgraded, a delay is refused, and a dead job waits with its error', () =>
-  Yard.run(
+  QueueFixture.run(
     { brokers: 3, settings: { 'auto.feature.upgrade.enable': 'false' } },
     async (yard, cluster) => {
       const finalize = (name: string, level: number) =>
@@ -218,8 +218,8 @@ test('Until the cluster is upgraded, a delay is refused, and a dead job waits wi
   ))
 
 test('work() backs off and settles at a gateway that takes only receipts', () =>
-  Yard.run({}, async (yard, cluster) => {
-    const fetch: Yard['fetch'] = async (url, init) =>
+  QueueFixture.run({}, async (yard, cluster) => {
+    const fetch: QueueFixture['fetch'] = async (url, init) =>
       typeof init.body === 'string' && init.body.includes('"receipt"')
         ? new Response('{}', { status: 400 })
         : yard.fetch(url, init)
@@ -234,7 +234,7 @@ test('work() backs off and settles at a gateway that takes only receipts', () =>
   }))
 
 test('A bad settlement is refused whole', () =>
-  Yard.run({}, async (yard) => {
+  QueueFixture.run({}, async (yard) => {
     for (const [body, detail] of [
       ['{"release": [{"receipt": "a", "delayMs": -1}]}', 'from 0 to 86400000'],
       ['{"release": [{"receipt": "a", "delayMs": 86400001}]}', 'from 0 to 86400000'],
@@ -252,7 +252,7 @@ test('A bad settlement is refused whole', () =>
   }))
 
 test('A job of the largest size is kept, and a topic takes its dead jobs along', () =>
-  Yard.run({ settings: { 'message.max.bytes': '2200' } }, async (yard, cluster) => {
+  QueueFixture.run({ settings: { 'message.max.bytes': '2200' } }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['x'.repeat(1000)])
     await reject(queue, 1, 'y'.repeat(1000))
@@ -265,7 +265,7 @@ test('A job of the largest size is kept, and a topic takes its dead jobs along',
   }))
 
 test("A group's own dead-letter topic gets its jobs instead, with their error", () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     const configs = { 'errors.deadletterqueue.group.enable': 'true' }
     const dlq = await cluster.client.createTopic('dlq.jobs', { configs })
     await configure(cluster.client, { 'errors.deadletterqueue.topic.name': dlq.name })
@@ -306,7 +306,7 @@ async function restore(
 }
 
 test.each([300, 600, 900, 1200, 1500])('A job given up %i ms before a loss is restored', (ms) =>
-  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a', 'b'])
     await reject(queue, 1)
@@ -320,7 +320,7 @@ test.each([300, 600, 900, 1200, 1500])('A job given up %i ms before a loss is re
 )
 
 test.each([300, 1500, 6000])('A job of a diskless topic given up %i ms ago is restored', (ms) =>
-  Yard.run(
+  QueueFixture.run(
     { settings: ARCHIVING, configs: { 'storage.mode': 'bucket' } },
     async (yard, cluster) => {
       const queue = yard.queue()
@@ -337,7 +337,7 @@ test.each([300, 1500, 6000])('A job of a diskless topic given up %i ms ago is re
 )
 
 test.each([600, 900, 1200])('A job that died again %i ms before a loss is restored', (ms) =>
-  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a'])
     await reject(queue, 1)
@@ -353,7 +353,7 @@ test.each([600, 900, 1200])('A job that died again %i ms before a loss is restor
 )
 
 test('An earlier time has the dead jobs of that time', () =>
-  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a', 'b'])
     await reject(queue, 1)
@@ -368,7 +368,7 @@ test('An earlier time has the dead jobs of that time', () =>
   }))
 
 test('A restore repeats a retried job whose output is lost', () =>
-  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const configs = { ...TIERED, 'tier.upload.max.lag.ms': '600000' }
     const output = await cluster.client.createTopic('output', { configs })
     const queue = yard.queue()
@@ -386,7 +386,7 @@ test('A restore repeats a retried job whose output is lost', () =>
 
 test('A retried job leaves its archived topic once no restore can need it', () => {
   const settings = { ...ARCHIVING, 'tier.restore.window.ms': '60000' }
-  return Yard.run({ settings, configs: TIERED }, async (yard, cluster) => {
+  return QueueFixture.run({ settings, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a'])
     await reject(queue, 1)
@@ -404,7 +404,7 @@ test('A retried job leaves its archived topic once no restore can need it', () =
 })
 
 test('A retry from before a restore sends no later dead job back', () =>
-  Yard.run({ settings: ARCHIVING }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING }, async (yard, cluster) => {
     const queue = yard.queue()
     await cluster.client.createTopic('archived', { configs: TIERED })
     await yard.produce(['a'])
@@ -419,7 +419,7 @@ test('A retry from before a restore sends no later dead job back', () =>
   }))
 
 test('Dead jobs survive a restore, also if their topic was tiered after them', () => {
-  return Yard.run({ settings: ARCHIVING }, async (yard, cluster) => {
+  return QueueFixture.run({ settings: ARCHIVING }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a', 'b'])
     await reject(queue, 2, 'why')
@@ -480,7 +480,7 @@ test(
 )
 
 test("Kafka's consumers keep its defaults, and their discards are logged and counted", () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     const { RELEASE, REJECT } = AcknowledgeType
     await subscribe(cluster, yard.topic)
     await yard.produce(names(3))
@@ -499,7 +499,7 @@ test("Kafka's consumers keep its defaults, and their discards are logged and cou
   }))
 
 test('The log names the records that retention or a reset skips', () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(names(6))
     const [done = '', delayed = ''] = await queue.receive({ limit: 2 })
@@ -523,7 +523,7 @@ test('The log names the records that retention or a reset skips', () =>
   }))
 
 test('An earlier time forgets that later dead jobs were sent back', () =>
-  Yard.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
+  QueueFixture.run({ settings: ARCHIVING, configs: TIERED }, async (yard, cluster) => {
     const queue = yard.queue()
     await yard.produce(['a'])
     await reject(queue, 1)
@@ -540,7 +540,7 @@ test('An earlier time forgets that later dead jobs were sent back', () =>
   }))
 
 test('A dead job keeps the reason of any error', () =>
-  Yard.run({}, async (yard, cluster) => {
+  QueueFixture.run({}, async (yard, cluster) => {
     // Node throws this if no address of a host accepts the connection.
     const refused = new AggregateError([new Error('ECONNREFUSED')], '')
     const circular = { message: 'timeout', self: {} }

@@ -31,7 +31,7 @@ const TIERED = {
 const values = (count: number, prefix = 'v'): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 
-interface World {
+interface Fixture {
   readonly cluster: SimCluster
   readonly topic: TopicRef
   readonly a: ShareConsumer
@@ -44,7 +44,7 @@ interface World {
 const world =
   (
     group: Record<string, string>,
-    scenario: (it: World) => Promise<void>,
+    scenario: (it: Fixture) => Promise<void>,
     { brokers = 1, settings = {} }: SimClusterOptions = {},
   ) =>
   (): Promise<void> =>

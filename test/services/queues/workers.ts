@@ -12,7 +12,7 @@ import { GROUP } from './consumer.ts'
 import { startProcess, type Process } from './process.ts'
 
 /** A cluster with the topic `jobs`, which broker 1 leads. */
-export class Yard {
+export class QueueFixture {
   readonly cluster: SimCluster
   readonly topic: TopicRef
   readonly #crypto = createCrypto()
@@ -24,7 +24,7 @@ export class Yard {
 
   static run(
     { configs = {}, ...options }: SimClusterOptions & { configs?: Record<string, string> },
-    scenario: (yard: Yard, cluster: SimCluster) => Promise<void>,
+    scenario: (yard: QueueFixture, cluster: SimCluster) => Promise<void>,
   ): Promise<void> {
     const { brokers = 1 } = options
     return SimCluster.run({ limitMs: 3_600_000, ...options, brokers }, async (cluster) => {
@@ -33,7 +33,7 @@ export class Yard {
       await cluster.sleep(2000)
       vi.stubGlobal('setTimeout', (run: () => void, ms = 0) => cluster.clock.after(ms, run))
       vi.stubGlobal('clearTimeout', (cancel?: Cancel) => cancel?.())
-      await scenario(new Yard(cluster, topic), cluster).finally(() => vi.unstubAllGlobals())
+      await scenario(new QueueFixture(cluster, topic), cluster).finally(() => vi.unstubAllGlobals())
     })
   }
 

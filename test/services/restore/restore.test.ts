@@ -10,10 +10,10 @@ import { META_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
-import { COMPACTED, FAST, NEVER, SLOW, DEADLINE, type World, numbers, world } from './world.ts'
+import { COMPACTED, FAST, NEVER, SLOW, DEADLINE, type Fixture, numbers, world } from './world.ts'
 
 /** Bills 100 orders in 50 seconds. The ledger is archived once, after 30 of them. */
-async function unevenly(it: World, invoices = FAST): Promise<void> {
+async function unevenly(it: Fixture, invoices = FAST): Promise<void> {
   await it.create({ invoices, ledger: SLOW })
   await it.bill(0, 100, ['invoices', 'ledger'])
 }

@@ -3,17 +3,17 @@ import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { BadDay } from '../../simulator/restore/bad-day.ts'
-import { COMPACTED, DEADLINE, NEVER, world, type World } from './world.ts'
+import { COMPACTED, DEADLINE, NEVER, world, type Fixture } from './world.ts'
 
 const TOPICS = ['invoices', 'ledger']
 const PADDING = Array.from({ length: 50 }, () => 'x'.repeat(500))
 const PASSED = /^Compaction has passed.*: invoices, ledger$/
 
-const pastKeys = ({ cluster }: World): string[] =>
+const pastKeys = ({ cluster }: Fixture): string[] =>
   cluster.bucket.keys('').filter((key) => key.includes('/past/'))
 
 /** Bills ten orders in each round, and returns the time after each. */
-async function rounds(it: World, count: number, first = 0): Promise<number[]> {
+async function rounds(it: Fixture, count: number, first = 0): Promise<number[]> {
   const timesMs: number[] = []
   for (let round = first; round < first + count; round++) {
     // An archive is replaced once compaction can halve it.
@@ -27,13 +27,13 @@ async function rounds(it: World, count: number, first = 0): Promise<number[]> {
   return timesMs
 }
 
-async function begin(it: World, configs: Record<string, string> = COMPACTED): Promise<number[]> {
+async function begin(it: Fixture, configs: Record<string, string> = COMPACTED): Promise<number[]> {
   await it.create({ invoices: configs, ledger: configs, notes: COMPACTED })
   return rounds(it, 5)
 }
 
 /** Checks that the group and both topics are at `count` orders. */
-async function expectBilled(it: World, count: number): Promise<void> {
+async function expectBilled(it: Fixture, count: number): Promise<void> {
   expect(it.warnings.filter((text) => text.startsWith('Compaction'))).toEqual([])
   expect(await it.billed()).toBe(count)
   for (const topic of TOPICS) expect((await it.read(topic)).at(-1), topic).toBe(`${count - 1}`)

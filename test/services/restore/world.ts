@@ -38,7 +38,7 @@ interface Page {
 }
 
 /** A cluster, and the means to use and to restore it. */
-export class World {
+export class Fixture {
   readonly cluster: SimCluster
   readonly ids = new Map<string, string>()
   warnings: string[] = []
@@ -157,10 +157,10 @@ export const numbers = (from: number, to: number): string[] =>
   Array.from({ length: to - from }, (_, i) => `${from + i}`)
 
 export const world =
-  (brokers: number, steps: (it: World) => Promise<void>, settings = {}) =>
+  (brokers: number, steps: (it: Fixture) => Promise<void>, settings = {}) =>
   () =>
     SimCluster.run({ brokers, settings: { ...SETTINGS, ...settings } }, async (cluster) => {
-      const it = new World(cluster)
+      const it = new Fixture(cluster)
       await it.create({ orders: FAST })
       await it.produce('orders', numbers(0, 200))
       await steps(it)

@@ -142,7 +142,7 @@ function final<R extends { readonly errorCode: number }>(response: R): R {
 }
 
 /** A cluster with the topic `orders`. Broker N leads its partition N − 1. */
-export class World {
+export class TransactionFixture {
   readonly cluster: SimCluster
   readonly topic: TopicRef
 
@@ -201,7 +201,7 @@ export class World {
 export const world =
   (
     options: SimClusterOptions & { readonly configs?: Record<string, string> },
-    steps: (it: World, cluster: SimCluster) => Promise<void>,
+    steps: (it: TransactionFixture, cluster: SimCluster) => Promise<void>,
   ) =>
   (): Promise<void> =>
     SimCluster.run(options, async (cluster) => {
@@ -210,5 +210,5 @@ export const world =
       const replicas = [0, 1, 2].map((at) => ids.map((_, i) => ((at + i) % ids.length) + 1))
       const { configs = {} } = options
       const topic = await cluster.client.createTopic('orders', { replicas, configs })
-      await steps(new World(cluster, topic), cluster)
+      await steps(new TransactionFixture(cluster, topic), cluster)
     })

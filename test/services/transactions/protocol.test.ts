@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { STATE_LIMITS } from '../../../src/services/transactions/broker/coordinator.ts'
 import { Api, produceBody } from '../../broker/requests.ts'
 import { encodeBatch } from '../../simulator/records.ts'
-import { Producer, world, type World } from './producer.ts'
+import { Producer, world, type TransactionFixture } from './producer.ts'
 
 const { INVALID_PRODUCER_EPOCH, INVALID_PRODUCER_ID_MAPPING, INVALID_TXN_STATE } = ErrorCode
 const { PRODUCER_FENCED, TRANSACTION_ABORTABLE } = ErrorCode
@@ -235,7 +235,7 @@ test(
 )
 
 /** Counts the calls that reach the coordinator of the lone broker. */
-async function countInquiries({ cluster }: World): Promise<{ count: number }> {
+async function countInquiries({ cluster }: TransactionFixture): Promise<{ count: number }> {
   const { coordinator } = await cluster.machine(1).broker.transactions.service()
   const inquire = coordinator.inquire.bind(coordinator)
   const calls = { count: 0 }

@@ -1,7 +1,7 @@
 // INV-130: no write of a client overtakes one that it has awaited, and that waits in the intake.
 import { deepStrictEqual, ok, rejects } from 'node:assert'
 import { Producer, connect, type ConnectOptions } from '../../../src/client/client.ts'
-import { Stage } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/stage.ts'
 import { withVirtualGlobals } from '../../sim/globals.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Scenarios } from './support.ts'
@@ -24,7 +24,7 @@ const run = (brokers: number, scenario: (scene: Scene) => Promise<void>): Promis
   withVirtualGlobals((adopt) =>
     SimCluster.run({ brokers, hasHttp: true }, async (cluster) => {
       adopt(cluster.clock, cluster.prng.fork())
-      const stage = new Stage(cluster)
+      const stage = new HttpFixture(cluster)
       const behind = new Proxy(cluster.clock, {
         get: (clock, name: 'wallMs') =>
           name === 'wallMs' ? () => clock.wallMs() - 800 : clock[name as 'after'].bind(clock),

@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
-import { world, type Producer, type World } from '../../services/transactions/producer.ts'
+import {
+  world,
+  type Producer,
+  type TransactionFixture,
+} from '../../services/transactions/producer.ts'
 import type { SimCluster } from '../cluster.ts'
 import type { Scenarios } from './support.ts'
 
@@ -14,7 +18,7 @@ const serviceOf = (cluster: SimCluster, id: number) =>
 
 /** Sends an operator's abort marker, and returns its error code. */
 export async function abortByHand(
-  { cluster, topic }: Pick<World, 'cluster' | 'topic'>,
+  { cluster, topic }: Pick<TransactionFixture, 'cluster' | 'topic'>,
   { session }: Producer,
   partition: number,
 ): Promise<number | undefined> {
@@ -34,7 +38,7 @@ async function blockMarkers(cluster: SimCluster, id: number): Promise<() => void
   return () => void (markers.write = write)
 }
 
-async function expectAborted(it: World, producer: Producer): Promise<void> {
+async function expectAborted(it: TransactionFixture, producer: Producer): Promise<void> {
   const code = await producer.end(true)
   const codes: number[] = [PRODUCER_FENCED, TRANSACTION_ABORTABLE, INVALID_TXN_STATE]
   assert.ok(codes.includes(code), `The commit got ${code}`)
@@ -42,7 +46,11 @@ async function expectAborted(it: World, producer: Producer): Promise<void> {
 }
 
 /** Writes to a topic whose only fresh copy is then lost, and to `orders`. */
-async function loseRecords(it: World, producer: Producer, mode: string): Promise<TopicRef> {
+async function loseRecords(
+  it: TransactionFixture,
+  producer: Producer,
+  mode: string,
+): Promise<TopicRef> {
   const { cluster } = it
   const leader = ((await producer.coordinator()) % 3) + 1
   const follower = (leader % 3) + 1

@@ -6,10 +6,10 @@ import { MiB } from '../../../src/base/units.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { partitionOf } from '../../../src/services/tables/core/record.ts'
 import { Api } from '../../broker/requests.ts'
-import { Stage } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/stage.ts'
 import { SimCluster } from '../cluster.ts'
 import { TOOLS } from '../records.ts'
-import { SimSite } from '../restore/simulated.ts'
+import { SimFixture } from '../restore/simulated.ts'
 import { call, persist, type Http } from '../restore/site.ts'
 import { alter, type Scenarios } from './support.ts'
 
@@ -28,14 +28,14 @@ interface Page {
 /** One broker and a standalone gateway with a store. */
 class Scene {
   readonly cluster: SimCluster
-  readonly site: SimSite
+  readonly site: SimFixture
   readonly gateway: Http
 
   constructor(cluster: SimCluster) {
-    const stage = new Stage(cluster)
+    const stage = new HttpFixture(cluster)
     const send = stage.standalone({ store: stage.store(), brokers: BROKERS })
     this.cluster = cluster
-    this.site = new SimSite(cluster)
+    this.site = new SimFixture(cluster)
     this.gateway = (path, init) => this.site.exchange(send(path, init))
   }
 
@@ -201,8 +201,12 @@ export const TOPIC_IDS: Scenarios = {
 
   'An append to a replaced stream is not acknowledged': () =>
     SimCluster.run({ brokers: 1, hasHttp: true }, async (cluster) => {
-      const stage = new Stage(cluster)
-      const send = (to: Stage['fetch'], method: string, body: string | null): Promise<Response> =>
+      const stage = new HttpFixture(cluster)
+      const send = (
+        to: HttpFixture['fetch'],
+        method: string,
+        body: string | null,
+      ): Promise<Response> =>
         to('/v1/stream/s', { method, headers: { 'content-type': 'text/plain' }, body })
       const broker = stage.builtIn(1)
       const gateway = stage.standalone({

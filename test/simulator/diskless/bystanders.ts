@@ -3,7 +3,13 @@
 import { must } from '../../../src/base/assert.ts'
 import { isBucketless } from '../../../src/cluster/decide/bucketless.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
-import { PROMPT, packsOf, withSite, zoneOf, type Site } from '../../services/diskless/support.ts'
+import {
+  PROMPT,
+  packsOf,
+  withFixture,
+  zoneOf,
+  type Fixture,
+} from '../../services/diskless/support.ts'
 import { Violation } from '../../support/violation.ts'
 import { succeeded, type SimClient } from '../client.ts'
 import type { Machine } from '../machine.ts'
@@ -29,10 +35,10 @@ class Stream {
   readonly writes: Promise<Write>[] = []
   readonly topic: TopicRef
   isRunning = true
-  readonly #site: Site
+  readonly #site: Fixture
   readonly #client: SimClient
 
-  constructor(site: Site, topic: TopicRef, name: string) {
+  constructor(site: Fixture, topic: TopicRef, name: string) {
     const { cluster } = site
     this.#site = site
     this.topic = topic
@@ -80,28 +86,28 @@ class Stream {
   }
 }
 
-interface World extends Site {
+interface BystanderFixture extends Fixture {
   /** One for each topic. */
   readonly streams: readonly Stream[]
 }
 
-const controllerOf = ({ cluster }: Site): Machine =>
+const controllerOf = ({ cluster }: Fixture): Machine =>
   must(
     cluster.running.find(({ broker }) => broker.member.isController),
     'A controller',
   )
 
-const imageOf = (site: Site) => controllerOf(site).broker.member.image()
+const imageOf = (site: Fixture) => controllerOf(site).broker.member.image()
 
-const partitionsOf = (world: World) =>
+const partitionsOf = (world: BystanderFixture) =>
   world.streams.map(({ topic }) => must(imageOf(world).partition(topic.topicId, 0), 'A partition'))
 
-const epochsOf = (world: World): string =>
+const epochsOf = (world: BystanderFixture): string =>
   partitionsOf(world)
     .map(({ leaderEpoch }) => leaderEpoch)
     .join()
 
-async function demandAll(world: World, forMs: number, during: string, sinceMs?: number) {
+async function demandAll(world: BystanderFixture, forMs: number, during: string, sinceMs?: number) {
   const fromMs = sinceMs ?? world.cluster.nowMs
   await world.cluster.sleep(forMs)
   await Promise.all(world.streams.map((stream) => stream.demand(fromMs, USUAL_MS, during)))
@@ -111,21 +117,25 @@ function demand(isTrue: boolean, text: string): void {
   if (!isTrue) throw new Violation(`INV-92: ${text}`)
 }
 
-async function within({ cluster }: Site, limitMs: number, text: string, holds: () => boolean) {
+async function within({ cluster }: Fixture, limitMs: number, text: string, holds: () => boolean) {
   await cluster.until(holds, limitMs).catch(() => demand(false, text))
 }
 
 /** Waits until each preferred replica leads, and the last upload of the trouble has ended. */
-async function settle(world: World): Promise<void> {
+async function settle(world: BystanderFixture): Promise<void> {
   const isHome = (): boolean => partitionsOf(world).every((one) => one.leader === one.replicas[0])
   await within(world, 300_000, 'a broker does not get its partitions back', isHome)
   await world.cluster.sleep(20_000)
 }
 
-const anyLeaderOf = (world: World): Machine =>
+const anyLeaderOf = (world: BystanderFixture): Machine =>
   world.cluster.machine(pick(world.cluster.prng, partitionsOf(world)).leader)
 
-async function loseStore(world: World, victim: Machine, restarts: boolean): Promise<void> {
+async function loseStore(
+  world: BystanderFixture,
+  victim: Machine,
+  restarts: boolean,
+): Promise<void> {
   const { cluster } = world
   victim.storeLoss = pick(cluster.prng, ['refusal', 'silence'])
   if (restarts) await victim.stop().then(() => victim.start())
@@ -192,7 +202,7 @@ const TROUBLES = {
     await cluster.sleep(20_000)
     demand(epochsOf(world) === epochs, 'leaders move although no broker has the bucket')
   },
-} satisfies Record<string, (world: World) => Promise<void>>
+} satisfies Record<string, (world: BystanderFixture) => Promise<void>>
 
 /** The name of a trouble. */
 export type Trouble = keyof typeof TROUBLES
@@ -201,7 +211,7 @@ export type Trouble = keyof typeof TROUBLES
 export function simulateBystanders(seed: number, chosen?: readonly Trouble[]): Promise<void> {
   const bucket = { requestMs: [10, 20 + (seed % 5) * 40] } as const
   const options = { seed, bucket, settings: SETTINGS, configs: PROMPT, limitMs: 3_600_000 }
-  return withSite(options, async (site) => {
+  return withFixture(options, async (site) => {
     const { cluster, client } = site
     const configs = { 'storage.mode': 'bucket', ...PROMPT }
     const streams: Stream[] = []

@@ -10,9 +10,9 @@ import {
   restart,
   sequenced,
   valuesOf,
-  withSite,
+  withFixture,
 } from '../../services/diskless/support.ts'
-import { clientNear, disturbNext, type Site } from '../../services/diskless/support.ts'
+import { clientNear, disturbNext, type Fixture } from '../../services/diskless/support.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { RETRIABLE, succeeded } from '../client.ts'
 import { alter, type Scenarios } from '../directed/support.ts'
@@ -34,17 +34,17 @@ const COMPACTED = {
 }
 const MAX_TIMESTAMP = -3
 
-const send = (site: Site, broker: number, sequence: number) =>
+const send = (site: Fixture, broker: number, sequence: number) =>
   site.client.produceTo(broker, site.topic, sequenced(site, sequence), PATIENT)
 
-async function deleteRecords({ client, topic }: Site, broker: number, offset: number) {
+async function deleteRecords({ client, topic }: Fixture, broker: number, offset: number) {
   const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, offset }] }]
   const response = await client.call(broker, Api.deleteRecords, 2, { timeoutMs: 5000, topics })
   return response.topics[0]?.partitions[0]
 }
 
 /** Once the packs are gone, leaves only the stale replica `id`. Reads and collection must go on. */
-async function electStale(site: Site, id: number): Promise<void> {
+async function electStale(site: Fixture, id: number): Promise<void> {
   const { cluster, client, topic } = site
   await cluster.until(() => packsOf(site).length === 0)
   for (const other of [3, 4, 5]) cluster.machine(other).kill()
@@ -60,7 +60,7 @@ async function electStale(site: Site, id: number): Promise<void> {
 }
 
 const revivesTail = (configs: Record<string, string>) => () =>
-  withSite({ ...FIVE, configs }, async (site) => {
+  withFixture({ ...FIVE, configs }, async (site) => {
     site.cluster.isolate([3])
     const unshared = sequenced(site, 0)
     void site.client.produceTo(3, site.topic, unshared).catch(() => null)
@@ -71,8 +71,8 @@ const revivesTail = (configs: Record<string, string>) => () =>
   })
 
 /** A consumer in the zone of broker 2 must get a new record although `fault` never ends. */
-const leavesStandIn = (fault: (site: Site) => unknown) => () =>
-  withSite({ settings: { ...SLOW, 'disk.reserve.bytes': `${64 << 20}` } }, async (site) => {
+const leavesStandIn = (fault: (site: Fixture) => unknown) => () =>
+  withFixture({ settings: { ...SLOW, 'disk.reserve.bytes': `${64 << 20}` } }, async (site) => {
     const { cluster, client, topic } = site
     const consumer = clientNear(site, 2)
     await client.produce(topic, ['a'])
@@ -104,7 +104,7 @@ export const DISKLESS: Scenarios = {
   'A batch that its successor has stopped waiting for fails': () => simulateBystanders(278955495),
 
   'A paused leader does not append a batch behind its successor': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       const { cluster, client, topic } = site
       disturbNext(site, 6000)
       const first = client.produceTo(1, topic, ['a'], PATIENT)
@@ -139,7 +139,7 @@ export const DISKLESS: Scenarios = {
   }),
 
   'A search by time needs no pack of a deleted record': () =>
-    withSite({ settings: QUICK }, async (site) => {
+    withFixture({ settings: QUICK }, async (site) => {
       const { cluster, client, topic } = site
       for (const value of 'abc') await client.produce(topic, [value])
       succeeded(await deleteRecords(site, 1, 1))
@@ -156,7 +156,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A topic that was compacted becomes diskless': () =>
-    withSite(
+    withFixture(
       { settings: { ...QUICK, 'log.cleaner.backoff.ms': '500' }, configs: COMPACTED },
       async (site) => {
         const { cluster, client, topic } = site
@@ -175,7 +175,7 @@ export const DISKLESS: Scenarios = {
     ),
 
   'A first batch keeps its place when its producer changes brokers during a slow upload': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       disturbNext(site, 9000)
       const first = send(site, 2, 0)
       await site.cluster.sleep(100)
@@ -188,7 +188,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A producer with several batches in flight comes to hear of a real gap': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       succeeded(await send(site, 2, 0))
       disturbNext(site, 10, true)
       await site.cluster.until(async () => {
@@ -198,7 +198,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A failed upload fails the batches behind it': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       disturbNext(site, 1000, true)
       const first = site.client.produceTo(2, site.topic, ['a'])
       await site.cluster.sleep(10)
@@ -207,7 +207,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A leader refuses the successor of a batch that it never saw': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       disturbNext(site, 10, true)
       await send(site, 2, 0)
       // Its broker forgets the failure during this upload.
@@ -217,7 +217,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A plain batch waits for the uploads from before a change of mode': () =>
-    withSite({ settings: SLOW }, async (site) => {
+    withFixture({ settings: SLOW }, async (site) => {
       const { cluster, client, topic } = site
       const { log } = cluster.machine(1).broker
       const append = (sequence: number) =>
@@ -234,7 +234,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A sealed segment keeps its packs through a restart while the archive fails': () =>
-    withSite({ settings: QUICK, configs: PROMPT }, async (site) => {
+    withFixture({ settings: QUICK, configs: PROMPT }, async (site) => {
       const { cluster, client, topic } = site
       // An order object would keep the packs too.
       for (const key of ['.seg', ORDER_PREFIX])
@@ -247,7 +247,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'Packs outlast a log start that only the leader has': () =>
-    withSite(FIVE, async (site) => {
+    withFixture(FIVE, async (site) => {
       const { cluster, client, topic } = site
       await client.produce(topic, ['a'])
       for (const id of [4, 5]) cluster.machine(id).kill()
@@ -263,7 +263,7 @@ export const DISKLESS: Scenarios = {
   'An available topic gets past an unshared placeholder whose pack is gone': revivesTail(AVAILABLE),
 
   'An unclean leader gets past deleted records whose packs are gone': () =>
-    withSite({ ...FIVE, configs: UNCLEAN }, async (site) => {
+    withFixture({ ...FIVE, configs: UNCLEAN }, async (site) => {
       await site.client.produce(site.topic, ['deleted'])
       await site.cluster.sleep(500)
       site.cluster.machine(5).kill()
@@ -272,7 +272,7 @@ export const DISKLESS: Scenarios = {
     }),
 
   'A new leader never skips a pack that the store has lost': () =>
-    withSite({ settings: QUICK, configs: AVAILABLE }, async (site) => {
+    withFixture({ settings: QUICK, configs: AVAILABLE }, async (site) => {
       const { cluster, client, topic } = site
       await client.produce(topic, ['a'])
       const [key = ''] = packsOf(site)

@@ -13,13 +13,17 @@ import { SimCluster } from '../cluster.ts'
 import { alter } from '../directed/support.ts'
 import { restoreMachine } from '../restored.ts'
 import { close, ownerOf, putPlaintext, reopen, restartWith } from './closing.ts'
-import { MoveSite, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './site.ts'
 
-const withSite = (brokers: number, key: number | null, run: (site: MoveSite) => Promise<void>) =>
+const withFixture = (
+  brokers: number,
+  key: number | null,
+  run: (site: MoveFixture) => Promise<void>,
+) =>
   SimCluster.run(
     { brokers, settings: SETTINGS, start: false, limitMs: 3_600_000 },
     async (cluster) => {
-      const site = new MoveSite(cluster, key === null ? null : keyringOf(key))
+      const site = new MoveFixture(cluster, key === null ? null : keyringOf(key))
       await site.start()
       await site.createTopics()
       await site.configure({ 'tier.stores': 'main,cold' })
@@ -30,7 +34,7 @@ const withSite = (brokers: number, key: number | null, run: (site: MoveSite) => 
   )
 
 test.each([1, 3])('%i brokers close a new bucket, and no writer of it reopens it', (brokers) =>
-  withSite(brokers, 1, async (site) => {
+  withFixture(brokers, 1, async (site) => {
     await reopen(site, 1)
     expect(site.cluster.logged('closed bucket was reopened')).not.toEqual([])
     expect(site.cluster.logged('the bucket refuses plaintext')).toHaveLength(2)
@@ -40,7 +44,7 @@ test.each([1, 3])('%i brokers close a new bucket, and no writer of it reopens it
 test.each([1, 3])(
   '%i brokers work while old buckets are closed and a key is retired',
   (brokers) =>
-    withSite(brokers, null, async (site) => {
+    withFixture(brokers, null, async (site) => {
       const { cluster } = site
       await close(site, 1)
       expect(cluster.bucket.keys().join()).toContain('.seg.enc')
@@ -62,7 +66,7 @@ test.each([1, 3])(
 test(
   'Converted packs are archived and collected',
   () =>
-    withSite(1, null, async (site) => {
+    withFixture(1, null, async (site) => {
       await close(site, 1)
       await site.checkCollection()
       await site.checkReads()
@@ -71,7 +75,7 @@ test(
 )
 
 test.each([1, 3])('%i brokers drain the plaintext from before their key, and no later', (brokers) =>
-  withSite(brokers, null, async (site) => {
+  withFixture(brokers, null, async (site) => {
     const { bucket } = site.cluster
     await restartWith(site, [1], () => putPlaintext(site, bucket, 'acknowledged'))
     must(site.topic('orders').values[0], 'A partition').push('acknowledged')
@@ -84,7 +88,7 @@ test.each([1, 3])('%i brokers drain the plaintext from before their key, and no 
 )
 
 test('An open bucket takes plaintext requests again after encryption is turned off', () =>
-  withSite(1, null, async (site) => {
+  withFixture(1, null, async (site) => {
     await restartWith(site, [1])
     site.encrypts = false
     await restartWith(site, [1])
@@ -94,7 +98,7 @@ test('An open bucket takes plaintext requests again after encryption is turned o
   }))
 
 test('A broker encrypts for a closed bucket, whatever its setting', () =>
-  withSite(1, 1, async (site) => {
+  withFixture(1, 1, async (site) => {
     site.encrypts = false
     await restartWith(site, [1])
     await site.write()
@@ -103,14 +107,14 @@ test('A broker encrypts for a closed bucket, whatever its setting', () =>
   }))
 
 test('An old bucket that has lost its cluster.json is not taken for a new one', () =>
-  withSite(1, null, async (site) => {
+  withFixture(1, null, async (site) => {
     await restartWith(site, [1], () => site.cluster.bucket.connect().delete([CLUSTER_KEY]))
     expect(ownerOf(site.cluster.bucket).closure).toBeUndefined()
     await site.checkReads()
   }))
 
 const apply = (
-  { cluster, crypto }: MoveSite,
+  { cluster, crypto }: MoveFixture,
   keys: number[],
   store: ObjectStore = cluster.bucket.connect(),
 ) =>
@@ -119,7 +123,7 @@ const apply = (
     { trustPlaintext: true },
   )
 
-async function restartLast(site: MoveSite, wrap: (store: ObjectStore) => ObjectStore) {
+async function restartLast(site: MoveFixture, wrap: (store: ObjectStore) => ObjectStore) {
   const machine = must(site.machines.at(-1), 'A broker')
   await machine.stop()
   machine.wrapStore = wrap
@@ -128,14 +132,14 @@ async function restartLast(site: MoveSite, wrap: (store: ObjectStore) => ObjectS
 }
 
 test('No bucket is rewritten under a key that only the last started broker has', () =>
-  withSite(3, 1, async (site) => {
+  withFixture(3, 1, async (site) => {
     await restartLast(site, (store) => encryptedStore(store, keyringOf(2, 1)))
     await expect(apply(site, [2, 1])).rejects.toThrow('as active on broker 1, 2')
     await site.checkReads()
   }))
 
 test('No bucket is closed after a rollback to a release that records no key', () =>
-  withSite(1, null, async (site) => {
+  withFixture(1, null, async (site) => {
     await restartWith(site, [1])
     const { member } = must(site.machines[0], 'A broker').broker
     const earlier = member.image().property('tier.keys') ?? null
@@ -152,7 +156,7 @@ test('No bucket is closed after a rollback to a release that records no key', ()
   }))
 
 test.each(['.seg', '/head'])('A cold %s stops no other object, but the closing', (suffix) =>
-  withSite(1, null, async (site) => {
+  withFixture(1, null, async (site) => {
     await restartWith(site, [1])
     const { bucket } = site.cluster
     const [raw, cold] = [bucket.connect(), bucket.keys().find((key) => key.endsWith(suffix))]
@@ -167,7 +171,7 @@ test.each(['.seg', '/head'])('A cold %s stops no other object, but the closing',
 )
 
 test('Iceberg is refused on a closed bucket, and works in a new store as advised', () =>
-  withSite(1, 1, async (site) => {
+  withFixture(1, 1, async (site) => {
     const lake = site.newBucket()
     Object.assign(site, { encrypts: false, stores: { ...site.stores, lake } })
     await restartWith(site, [1])
@@ -178,7 +182,7 @@ test('Iceberg is refused on a closed bucket, and works in a new store as advised
   }))
 
 test('A hung store delays no snapshot of another', () =>
-  withSite(1, null, async (site) => {
+  withFixture(1, null, async (site) => {
     const { cluster, crypto } = site
     const cold = must(site.stores['cold'], 'A mirror')
     cold.faults.window('silence', cluster.nowMs)
@@ -191,7 +195,7 @@ test('A hung store delays no snapshot of another', () =>
   }))
 
 test('Each copy to a backup that needs a deleted key fails, until that is rewritten', () =>
-  withSite(1, 1, async (site) => {
+  withFixture(1, 1, async (site) => {
     const backup = site.newBucket()
     const copy = () => site.copy(site.cluster.bucket, backup)
     await copy()

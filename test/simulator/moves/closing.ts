@@ -15,7 +15,7 @@ import type { SimBucket } from '../../sim/object-store.ts'
 import { Violation } from '../../support/violation.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { encodeBatch } from '../records.ts'
-import type { MoveSite } from './site.ts'
+import type { MoveFixture } from './site.ts'
 
 const KILLED = new Error('The command was killed')
 /** An encrypted object that the brokers leave alone. */
@@ -27,7 +27,7 @@ export const ownerOf = (bucket: SimBucket): BucketOwner =>
 
 /** Writes a request to the intake of `orders`, as a gateway without a key does. */
 export async function putPlaintext(
-  site: MoveSite,
+  site: MoveFixture,
   bucket: SimBucket,
   value: string,
 ): Promise<void> {
@@ -41,7 +41,7 @@ export async function putPlaintext(
 
 /** Stops all brokers, and starts them with other keys. */
 export async function restartWith(
-  site: MoveSite,
+  site: MoveFixture,
   keys: readonly number[],
   meanwhile?: () => Promise<unknown>,
 ): Promise<void> {
@@ -64,7 +64,7 @@ function dying(bucket: SimBucket, changes: number): ObjectStore {
 }
 
 /** Makes `key` the only key of all stores, in place. */
-export async function close(site: MoveSite, key: number): Promise<void> {
+export async function close(site: MoveFixture, key: number): Promise<void> {
   const { cluster, crypto } = site
   const buckets = Object.values(site.stores)
   // This gateway has the new key, but misses the restart that activates it.
@@ -97,7 +97,7 @@ export async function close(site: MoveSite, key: number): Promise<void> {
 }
 
 /** Gives each store a plaintext request and an open `cluster.json` while no broker runs. */
-export async function reopen(site: MoveSite, key: number): Promise<void> {
+export async function reopen(site: MoveFixture, key: number): Promise<void> {
   const buckets = Object.values(site.stores)
   await restartWith(site, [key], async () => {
     for (const bucket of buckets) {

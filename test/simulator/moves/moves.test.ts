@@ -8,7 +8,7 @@ import { MOVE_MUTANTS } from '../../mutants/moves.ts'
 import { SimCluster } from '../cluster.ts'
 import { restoreMachine } from '../restored.ts'
 import { simulateMoves } from './simulation.ts'
-import { MoveSite, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './site.ts'
 
 test.each([1, 2, 3])(
   'A cluster survives the moves of seed %i',
@@ -24,9 +24,13 @@ test('Every mutant of a move still matches the source', () => {
 })
 
 /** Runs `scenario` on a cluster that has written to its topics. */
-const withMoves = (brokers: number, names: string[], scenario: (site: MoveSite) => Promise<void>) =>
+const withMoves = (
+  brokers: number,
+  names: string[],
+  scenario: (site: MoveFixture) => Promise<void>,
+) =>
   SimCluster.run({ brokers, settings: SETTINGS, start: false }, async (cluster) => {
-    const site = new MoveSite(cluster, null)
+    const site = new MoveFixture(cluster, null)
     site.stores = Object.fromEntries(names.map((name) => [name, site.newBucket()]))
     await site.start()
     await site.createTopics()
@@ -34,7 +38,7 @@ const withMoves = (brokers: number, names: string[], scenario: (site: MoveSite) 
     await scenario(site)
   })
 
-const stop = (site: MoveSite) => Promise.all(site.machines.map((machine) => machine.stop()))
+const stop = (site: MoveFixture) => Promise.all(site.machines.map((machine) => machine.stop()))
 
 test.each([1, 3])('%i brokers go on in a copy, with packs that have no order yet', (brokers) =>
   withMoves(brokers, ['main'], async (site) => {

@@ -6,13 +6,13 @@ import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { restoreMachine } from '../restored.ts'
 import { close } from './closing.ts'
-import { MoveSite, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './site.ts'
 
 const LISTS = [['main'], ['cold'], ['main', 'cold'], ['cold', 'main']]
 const MOVES_PER_SEED = 4
 
 /** Gives all topics a list of stores, and returns it. */
-async function list(site: MoveSite): Promise<readonly string[]> {
+async function list(site: MoveFixture): Promise<readonly string[]> {
   const { prng } = site.cluster
   const names = pick(prng, LISTS)
   const acks = 1 + prng.below(names.length)
@@ -21,7 +21,7 @@ async function list(site: MoveSite): Promise<readonly string[]> {
 }
 
 /** Stops the cluster, copies all stores and starts it on the copies. `key` becomes the only key. */
-async function copy(site: MoveSite, key?: number): Promise<void> {
+async function copy(site: MoveFixture, key?: number): Promise<void> {
   const { cluster, keyring } = site
   const pairs = Object.entries(site.stores).map(([name, from]) => {
     return { name, from, to: site.newBucket() }
@@ -44,8 +44,8 @@ async function copy(site: MoveSite, key?: number): Promise<void> {
 }
 
 /** Gives up the mirror, moves the one store that is left, and adds a new mirror. */
-async function copyAlone(site: MoveSite): Promise<void> {
-  const restartWith = async (others: MoveSite['stores']): Promise<void> => {
+async function copyAlone(site: MoveFixture): Promise<void> {
+  const restartWith = async (others: MoveFixture['stores']): Promise<void> => {
     await Promise.all(site.machines.map((machine) => machine.stop()))
     site.stores = { main: must(site.stores['main'], 'A store'), ...others }
     await site.start()
@@ -61,7 +61,7 @@ async function copyAlone(site: MoveSite): Promise<void> {
 }
 
 /** Loses all disks, and restores from a listed store or its copy. A mirror is added later. */
-async function restore(site: MoveSite): Promise<void> {
+async function restore(site: MoveFixture): Promise<void> {
   const { cluster } = site
   const names = await list(site)
   await site.write()
@@ -89,7 +89,7 @@ export function simulateMoves(seed: number): Promise<string[]> {
   return SimCluster.run({ ...options, start: false }, async (cluster) => {
     const { prng } = cluster
     let key = 1
-    const site = new MoveSite(cluster, prng.chance(0.5) ? keyringOf(key) : null)
+    const site = new MoveFixture(cluster, prng.chance(0.5) ? keyringOf(key) : null)
     const moves = {
       list: () => list(site),
       async unset() {

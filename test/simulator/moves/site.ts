@@ -43,7 +43,7 @@ const DISKLESS = ['clicks', 'views']
 const PATIENCE_MS = 60_000
 
 /** The cluster, its stores and the records that it has acknowledged. */
-export class MoveSite {
+export class MoveFixture {
   readonly cluster: SimCluster
   machines: readonly Machine[]
   /** By name. The first is `main`. */

@@ -6,14 +6,14 @@ import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
 import { PARTITIONS } from '../restore/layout.ts'
 import type { Fault } from './plan.ts'
-import { isOutage, type World } from './world.ts'
+import { isOutage, type Fixture } from './world.ts'
 
 /** Any two clocks stay within the second that tables demand. */
 const SKEW_MS = 450
 const STORE_RATES = { before: 0.1, lost: 0.1, drop: 0.05, slow: 0.05, late: 0.3 }
 
 /** Applies a fault. It lasts until `mend`. */
-const APPLY: Record<Fault, (world: World, victim: Machine, forMs: number) => unknown> = {
+const APPLY: Record<Fault, (world: Fixture, victim: Machine, forMs: number) => unknown> = {
   kill: (_, victim) => victim.kill(),
   stop: (world, victim) => void victim.stop().catch(world.fail),
   pause: (_, victim) => victim.pause(),
@@ -31,14 +31,14 @@ const APPLY: Record<Fault, (world: World, victim: Machine, forMs: number) => unk
   storeErrors: ({ cluster }) => (cluster.bucket.faults.rates = STORE_RATES),
 }
 
-function setClocks(cluster: World['cluster'], skewMs: () => number): void {
+function setClocks(cluster: Fixture['cluster'], skewMs: () => number): void {
   for (const { clock } of cluster.machines.filter(({ state }) => state !== 'down')) {
     clock.jumpWall(cluster.clock.wallMs() - clock.wallMs() + skewMs())
   }
 }
 
 /** Applies one or two of `faults` for a while. The caller mends them. */
-export async function strike(world: World, faults: readonly Fault[]): Promise<void> {
+export async function strike(world: Fixture, faults: readonly Fault[]): Promise<void> {
   const { cluster, prng, plan } = world
   const forMs = prng.below(pick(prng, [300, 3000, 7000]))
   const struck: [Fault, Machine][] = []
@@ -58,14 +58,14 @@ export async function strike(world: World, faults: readonly Fault[]): Promise<vo
   if (fault === 'isolate' && victim && isAlone && forMs > NOTICE_MS) await askCutOff(world, victim)
 }
 
-async function replaceDisk({ cluster, prng }: World, victim: Machine): Promise<void> {
+async function replaceDisk({ cluster, prng }: Fixture, victim: Machine): Promise<void> {
   await cluster.sleep(prng.below(3000))
   await victim.start()
   await cluster.sleep(8000)
 }
 
 /** A broker that is cut off from its peers sends its clients elsewhere. */
-async function askCutOff(world: World, { id }: Machine): Promise<void> {
+async function askCutOff(world: Fixture, { id }: Machine): Promise<void> {
   const client = world.cluster.newClient('client')
   const { name } = pick(world.prng, world.topics)
   const asking = client.describe({ name, topicId: '' }, pick(world.prng, PARTITIONS), id)
@@ -75,7 +75,7 @@ async function askCutOff(world: World, { id }: Machine): Promise<void> {
 }
 
 /** Ends all faults, and starts the brokers that are down. */
-export async function mend(world: World): Promise<void> {
+export async function mend(world: Fixture): Promise<void> {
   const { cluster } = world
   cluster.heal()
   cluster.bucket.faults.rates = {}

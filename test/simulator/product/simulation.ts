@@ -23,9 +23,9 @@ import { schemas } from './features/schemas.ts'
 import { settings, tiering } from './features/topics.ts'
 import { transactions } from './features/transactions.ts'
 import { drawPlan, type FeatureName } from './plan.ts'
-import { World, type Feature } from './world.ts'
+import { Fixture, type Feature } from './world.ts'
 
-const FEATURES: Record<FeatureName, (world: World) => Feature | Promise<Feature>> = {
+const FEATURES: Record<FeatureName, (world: Fixture) => Feature | Promise<Feature>> = {
   ...{ transactions, schemas, intake, keys, tables, pipeline },
   ...{ queues, iceberg, settings, tiering },
 }
@@ -50,7 +50,7 @@ export async function simulateProduct(seed: number, draw = drawPlan): Promise<Ou
     ...plan.brokerSettings,
     ...(plan.isDiskless === true && { 'broker.rack': `rack-${id % 3}` }),
   })
-  let world: World | undefined
+  let world: Fixture | undefined
   const onStarted = (machine: Machine): void => world?.packs?.onStarted(machine)
   const options = { seed, brokers: plan.brokers, settings, network, onStarted }
   const onRejection = (error: unknown): void => world?.fail(error)
@@ -58,7 +58,7 @@ export async function simulateProduct(seed: number, draw = drawPlan): Promise<Ou
   const violation = await withVirtualGlobals((adopt) =>
     SimCluster.run({ ...options, hasHttp: true, retries: RETRIES }, (cluster) => {
       adopt(cluster.clock, cluster.prng.fork())
-      return run((world = new World(cluster, plan)))
+      return run((world = new Fixture(cluster, plan)))
     }),
   ).then(
     () => null,
@@ -71,7 +71,7 @@ export async function simulateProduct(seed: number, draw = drawPlan): Promise<Ou
   return { violation, counts, trace: createHash('sha256').update(all).digest('hex').slice(0, 16) }
 }
 
-async function run(world: World): Promise<void> {
+async function run(world: Fixture): Promise<void> {
   const { cluster, plan, site, prng } = world
   world.note('plan', { ...plan, topicSettings: undefined, recordBytes: undefined })
   world.packs?.start()
@@ -99,7 +99,7 @@ async function run(world: World): Promise<void> {
   await check(world, features)
 }
 
-async function loseAndRestore(world: World, features: Feature[], archivedMs: number) {
+async function loseAndRestore(world: Fixture, features: Feature[], archivedMs: number) {
   const { cluster, plan, site, prng } = world
   const startedMs = site.wallMs()
   // The checks of a cut compare times.
@@ -125,7 +125,7 @@ async function loseAndRestore(world: World, features: Feature[], archivedMs: num
 }
 
 /** Repeats the steps of all features during `work`. */
-async function withClients(world: World, features: Feature[], work: () => Promise<void>) {
+async function withClients(world: Fixture, features: Feature[], work: () => Promise<void>) {
   const { cluster, prng, plan } = world
   const repeat = async (step: () => Promise<unknown>): Promise<void> => {
     while (world.isRough) {
@@ -141,7 +141,7 @@ async function withClients(world: World, features: Feature[], work: () => Promis
   await Promise.all(clients)
 }
 
-async function check(world: World, features: Feature[]): Promise<void> {
+async function check(world: Fixture, features: Feature[]): Promise<void> {
   const { cluster, stage } = world
   world.note('check')
   // The stalled requests arrive.

@@ -6,7 +6,7 @@ import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import { StratalogError } from '../../../src/client/client.ts'
 import type { TopicRef } from '../../broker/requests.ts'
-import { Stage } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/stage.ts'
 import type { Row } from '../../services/iceberg/support.ts'
 import type { SimCluster } from '../cluster.ts'
 import { PackChecker } from '../diskless/packs.ts'
@@ -14,7 +14,7 @@ import { pick } from '../plan.ts'
 import { readLogs, type Stored } from '../restore/contents.ts'
 import type { Loss } from '../restore/drill.ts'
 import { PARTITIONS } from '../restore/layout.ts'
-import { SimSite } from '../restore/simulated.ts'
+import { SimFixture } from '../restore/simulated.ts'
 import { Unavailable, call, persist, type Http, type Restore } from '../restore/site.ts'
 import { Book } from './book.ts'
 import type { Manner, Plan } from './plan.ts'
@@ -54,12 +54,12 @@ export const isOutage = (error: unknown): boolean =>
   (error instanceof StratalogError && [0, 404, 429, 502, 503, 504].includes(error.status))
 
 /** One run. */
-export class World {
+export class Fixture {
   readonly cluster: SimCluster
   readonly plan: Plan
   readonly prng: Prng
-  readonly site: SimSite
-  readonly stage: Stage
+  readonly site: SimFixture
+  readonly stage: HttpFixture
   readonly topics: Topic[] = []
   /** Null unless the plan has diskless topics. */
   readonly packs: PackChecker | null
@@ -67,15 +67,15 @@ export class World {
   readonly counts: Record<string, number> = {}
   /** Whether clients and connections misbehave now. */
   isRough = false
-  readonly #gateway: ReturnType<Stage['standalone']>
+  readonly #gateway: ReturnType<HttpFixture['standalone']>
 
   constructor(cluster: SimCluster, plan: Plan) {
     this.cluster = cluster
     this.plan = plan
     this.packs = plan.isDiskless === true ? new PackChecker(this) : null
     this.prng = cluster.prng.fork()
-    this.site = new SimSite(cluster)
-    this.stage = new Stage(cluster)
+    this.site = new SimFixture(cluster)
+    this.stage = new HttpFixture(cluster)
     // The last address is that of a restored broker.
     const brokers = Array.from({ length: plan.brokers + 1 }, (_, at) => `http://b${at + 1}:8080`)
     const fetch = this.#unreliable(this.stage.fetch)

@@ -19,7 +19,7 @@ import * as checks from './checks.ts'
 import { Nemesis, type Repair } from './nemesis.ts'
 import { addressesOf, following, order, producerIds, readSaved, watch } from './operator.ts'
 import type { Move, Plan } from './plan.ts'
-import type { Region, World } from './world.ts'
+import type { Region, RegionsFixture } from './world.ts'
 
 /** The coverage of a drill. */
 export interface Summary {
@@ -43,7 +43,7 @@ const countOf = (logs: Logs): number => [...logs.values()].flat().length
 
 /** One drill on two new clusters. */
 export class Drill {
-  readonly #world: World
+  readonly #world: RegionsFixture
   readonly #plan: Plan
   readonly #nemesis: Nemesis
   readonly #counts = { failover: 0, promote: 0, commits: 0, cut: 0, unmirrored: 0 }
@@ -51,7 +51,7 @@ export class Drill {
   #target: Region
   #pipeline: Pipeline
 
-  constructor(world: World, plan: Plan) {
+  constructor(world: RegionsFixture, plan: Plan) {
     this.#world = world
     this.#plan = plan
     this.#nemesis = new Nemesis(world, plan.faultChance)

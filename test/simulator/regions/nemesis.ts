@@ -1,8 +1,8 @@
 // The faults of a failover drill, in both clusters and between them. Faults may overlap, so a
 // machine or a route works again only after the last of its faults is repaired.
 import { pick } from '../plan.ts'
-import type { Site } from '../restore/site.ts'
-import type { Host, Region, World } from './world.ts'
+import type { DrillFixture } from '../restore/site.ts'
+import type { Host, Region, RegionsFixture } from './world.ts'
 
 /** Ends a fault. */
 export type Repair = () => void
@@ -22,12 +22,12 @@ const together =
 export class Nemesis {
   /** The number of faults so far. */
   faults = 0
-  readonly #world: World
-  readonly #site: Site
+  readonly #world: RegionsFixture
+  readonly #site: DrillFixture
   readonly #chance: number
   readonly #depths = new Map<string, number>()
 
-  constructor(world: World, chance: number) {
+  constructor(world: RegionsFixture, chance: number) {
     this.#world = world
     this.#site = world.regions[0].site
     this.#chance = chance

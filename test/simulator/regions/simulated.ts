@@ -13,10 +13,10 @@ import { KAFKA_PORT } from '../kafka-connection.ts'
 import type { Machine } from '../machine.ts'
 import { drawDisklessSettings, pick } from '../plan.ts'
 import { unavailable } from '../restore/kafka.ts'
-import { SCALE, SimSite } from '../restore/simulated.ts'
+import { SCALE, SimFixture } from '../restore/simulated.ts'
 import { Drill, type Summary } from './drill.ts'
 import { drawPlan } from './plan.ts'
-import { LINK, type Host, type Region, type World } from './world.ts'
+import { LINK, type Host, type Region, type RegionsFixture } from './world.ts'
 
 /** A group that has committed in a mirror's cluster keeps its own offsets for a minute. */
 const PATIENCE_MS = 90_000
@@ -53,7 +53,7 @@ async function adopt(cluster: SimCluster): Promise<void> {
 
 const regionOf = (name: string, cluster: SimCluster, isDiskless: boolean): Region => ({
   name,
-  site: new SimSite(cluster, PATIENCE_MS),
+  site: new SimFixture(cluster, PATIENCE_MS),
   hosts: cluster.machines.map((machine) => hostOf(cluster, machine)),
   ...(isDiskless && { adopt: () => adopt(cluster) }),
   async link(body) {
@@ -84,7 +84,7 @@ export function simulateRegions(seed: number, isDiskless = false): Promise<Summa
   }
   return SimCluster.run(options, async (east) => {
     const west = await east.region('west', { ...options, brokers: plan.brokers[1] })
-    const world: World = {
+    const world: RegionsFixture = {
       regions: [regionOf('east', east, isDiskless), regionOf('west', west, isDiskless)],
       block: ({ name: from }, { name: to }, isBlocked) =>
         isBlocked ? east.network.cut(from, to, true) : east.network.mend(from, to),

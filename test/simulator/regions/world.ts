@@ -1,7 +1,7 @@
 // The place where a failover drill runs: two simulated clusters, or two of real processes. The
 // drill sees what a user sees, and can break machines and the network.
 import type { LinkRequest, LinkStatus } from '../../../src/services/links/ports/links.ts'
-import type { Site } from '../restore/site.ts'
+import type { DrillFixture } from '../restore/site.ts'
 
 /** The name of the link, in both directions. */
 export const LINK = 'dr'
@@ -23,7 +23,7 @@ export interface Host {
 /** One cluster. */
 export interface Region {
   readonly name: string
-  readonly site: Site
+  readonly site: DrillFixture
   readonly hosts: readonly Host[]
   /** Sends one request to any broker. Throws Unavailable, also if the cluster refuses it. */
   link(request: Omit<LinkRequest, 'name'>): Promise<LinkStatus>
@@ -32,7 +32,7 @@ export interface Region {
 }
 
 /** Both clusters, and the network. */
-export interface World {
+export interface RegionsFixture {
   readonly regions: readonly [Region, Region]
   /** Drops or passes the packets of one direction. */
   block(from: Host, to: Host, isBlocked: boolean): void

@@ -10,7 +10,7 @@ import { pick } from '../plan.ts'
 import { encodeBatch } from '../records.ts'
 import { earlyProblems } from './checks.ts'
 import { readLogs } from './contents.ts'
-import { call, persist, type RestoreSite } from './site.ts'
+import { call, persist, type RestoreFixture } from './site.ts'
 
 /** The store's time of a moment is late by its rounding, the upload and a quiet interval. */
 const CLOCK_MARGIN_MS = 4500
@@ -18,7 +18,7 @@ const CLOCK_MARGIN_MS = 4500
 /** Loses the disk at a random time. Throws a Violation. */
 export function simulateCopier(
   seed: number,
-  siteOf: (cluster: SimCluster) => RestoreSite,
+  siteOf: (cluster: SimCluster) => RestoreFixture,
 ): Promise<void> {
   const prng = new Prng(seed).fork()
   const isTimed = prng.chance(0.5)

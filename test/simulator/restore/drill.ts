@@ -6,7 +6,13 @@ import * as checks from './checks.ts'
 import { readContents, readLogs, type Contents, type Logs } from './contents.ts'
 import { TIERED, create, type Layout } from './layout.ts'
 import { Pipeline } from './pipeline.ts'
-import { Unavailable, persist, type Restore, type RestoreSite, type Site } from './site.ts'
+import {
+  Unavailable,
+  persist,
+  type Restore,
+  type RestoreFixture,
+  type DrillFixture,
+} from './site.ts'
 
 /** What a drill has covered. */
 export interface Summary {
@@ -22,7 +28,7 @@ const UNCOMPACTED = TIERED.filter((topic) => topic !== 'ledger')
 
 /** The state that the lives of a drill share. */
 export interface Drill {
-  readonly site: RestoreSite
+  readonly site: RestoreFixture
   readonly layout: Layout
   /** The topics that a restore could not return to an earlier time, and has named in a warning. */
   readonly excused: Set<string>
@@ -37,7 +43,7 @@ export interface Loss {
 }
 
 /** Runs a drill on a new cluster. Throws a Violation. */
-export async function drill(site: RestoreSite, layout: Layout): Promise<Summary> {
+export async function drill(site: RestoreFixture, layout: Layout): Promise<Summary> {
   const { prng } = site
   const summary = { restores: prng.chance(0.25) ? 2 : 1, commits: 0, restoredCommits: 0 }
   const shared = { site, layout, excused: new Set<string>() }
@@ -146,12 +152,12 @@ export async function finish(shared: Drill, pipeline: Pipeline): Promise<void> {
   await untilArchived(site, contents)
 }
 
-const untilArchived = (site: Site, { logs }: Contents): Promise<void> =>
+const untilArchived = (site: DrillFixture, { logs }: Contents): Promise<void> =>
   untilSound(site, async () => checks.bucketProblems(logs, await readBucket(site)))
 
 /** Waits until there is no problem. */
 export const untilSound = (
-  site: Site,
+  site: DrillFixture,
   problemsOf: () => Promise<Iterable<string>>,
 ): Promise<void> =>
   persist(site, async () => {
@@ -162,7 +168,7 @@ export const untilSound = (
   })
 
 /** Reads the pipeline's archived topics without a broker. */
-export const readBucket = (site: Site): Promise<Logs> =>
+export const readBucket = (site: DrillFixture): Promise<Logs> =>
   persist(site, () => site.withBucket((http) => readLogs(http, ARCHIVED)))
 
 /** The torn transactions of a cluster, and the inputs that a stage has skipped or repeated. */

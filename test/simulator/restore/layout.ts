@@ -6,7 +6,7 @@
 //   tables: accounts, locks (not tiered)
 import type { Prng } from '../../../src/base/prng.ts'
 import { pick } from '../plan.ts'
-import { call, persist, type Site } from './site.ts'
+import { call, persist, type DrillFixture } from './site.ts'
 
 /** The default, with which the bucket keeps past archives. */
 const NO_LAG = '9223372036854775807'
@@ -122,7 +122,10 @@ export function withDiskless(prng: Prng, layout: Layout): Layout {
 }
 
 /** Creates the topics and tables, and waits until the bucket knows them. */
-export async function create(site: Site, { brokers, topicSettings }: Layout): Promise<void> {
+export async function create(
+  site: DrillFixture,
+  { brokers, topicSettings }: Layout,
+): Promise<void> {
   const paths = [...TOPICS.map((name) => `topics/${name}`), 'tables/accounts', 'tables/locks']
   for (const path of paths) {
     const settings = topicSettings[path.split('/')[1] ?? ''] ?? {}

@@ -7,7 +7,7 @@ import { readPage, readPosition } from './contents.ts'
 import { PARTITIONS, STAGES, latestKeyOf } from './layout.ts'
 import type { Layout, Stage, Topic } from './layout.ts'
 import { Unavailable, call } from './site.ts'
-import type { KafkaProducer, NewRecord, Site, Transaction } from './site.ts'
+import type { KafkaProducer, NewRecord, DrillFixture, Transaction } from './site.ts'
 
 /** A transaction that the cluster has acknowledged, and one of the records that it wrote. */
 export interface Commit {
@@ -45,7 +45,7 @@ export class Pipeline {
   /** The highest offset by `TOPIC/PARTITION` and revision by `TABLE/KEY`, in all lives so far. */
   readonly highest: Map<string, number>
   readonly #earlier: ReadonlyMap<string, number>
-  readonly #site: Site
+  readonly #site: DrillFixture
   readonly #layout: Layout
   readonly #sources: Promise<void>[] = []
   readonly #workers: Promise<void>[] = []
@@ -54,7 +54,7 @@ export class Pipeline {
   #nextNumber: number
 
   /** `spared` is the number of ids that it leaves to a previous pipeline that still runs. */
-  constructor(site: Site, layout: Layout, previous?: Pipeline, spared = 0) {
+  constructor(site: DrillFixture, layout: Layout, previous?: Pipeline, spared = 0) {
     this.#site = site
     this.#layout = layout
     this.#earlier = previous?.highest ?? new Map()

@@ -17,7 +17,7 @@ import { simulateCopier } from './copier.ts'
 import { drill, type Summary } from './drill.ts'
 import { startProducer } from './kafka.ts'
 import { drawLayout, withDiskless, type Scale } from './layout.ts'
-import { type Http, type KafkaProducer, type Restore, type RestoreSite } from './site.ts'
+import { type Http, type KafkaProducer, type Restore, type RestoreFixture } from './site.ts'
 
 /** The sizes and times of a simulated drill. */
 export const SCALE: Scale = {
@@ -34,7 +34,7 @@ const CLOCK_MARGIN_MS = 3500
 const NO_RESPONSE = { status: 0, text: 'no response' }
 
 /** A simulated cluster as the site of a drill. */
-export class SimSite implements RestoreSite {
+export class SimFixture implements RestoreFixture {
   readonly prng: Prng
   readonly patienceMs: number
   cutMarginMs: number | null = null
@@ -172,7 +172,7 @@ export class SimSite implements RestoreSite {
 
 /** Runs the drill of a seed. Every third has diskless topics. Throws a Violation. */
 export async function simulateRestore(seed: number): Promise<Summary> {
-  await simulateCopier(seed, (cluster) => new SimSite(cluster))
+  await simulateCopier(seed, (cluster) => new SimFixture(cluster))
   const prng = new Prng(seed)
   const drawn = drawLayout(prng, SCALE)
   const layout = seed % 3 === 0 ? withDiskless(prng, drawn) : drawn
@@ -182,7 +182,7 @@ export async function simulateRestore(seed: number): Promise<Summary> {
   const { brokers, brokerSettings: settings } = layout
   const options = { seed, brokers, settings, network, bucket }
   return SimCluster.run(options, async (cluster) => {
-    const summary = await drill(new SimSite(cluster), layout)
+    const summary = await drill(new SimFixture(cluster), layout)
     const [bug] = [...cluster.logged('background work failed'), ...cluster.logged('by a bug')]
     if (bug !== undefined) throw new Violation(`Logged bug: ${JSON.stringify(bug)}`)
     return summary

@@ -36,7 +36,7 @@ export interface Restore {
 }
 
 /** A cluster and its bucket. */
-export interface Site {
+export interface DrillFixture {
   readonly prng: Prng
   /** Reaches any broker. */
   readonly http: Http
@@ -51,7 +51,7 @@ export interface Site {
 }
 
 /** A site that can be lost and restored. */
-export interface RestoreSite extends Site {
+export interface RestoreFixture extends DrillFixture {
   /** How much older than its settings allow a cut may be, or null if its age is unbounded. */
   readonly cutMarginMs: number | null
   /** How far the times of a restore may be off, because a clock has jumped. */
@@ -90,7 +90,7 @@ export async function call<T>(
 }
 
 /** Repeats `attempt` while it throws Unavailable, within the site's patience. */
-export async function persist<T>(site: Site, attempt: () => Promise<T>): Promise<T> {
+export async function persist<T>(site: DrillFixture, attempt: () => Promise<T>): Promise<T> {
   const deadlineMs = site.wallMs() + site.patienceMs
   for (;;) {
     try {

@@ -7,16 +7,16 @@ import { resolveTarget } from '../../../src/cli/profile.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 import type { Event } from '../table.ts'
 import { patiently, type User } from '../user.ts'
-import { GATEWAY, IDS, type ProcessSite } from './site.ts'
+import { GATEWAY, IDS, type ProcessFixture } from './site.ts'
 
 /** The last release. */
 export const RELEASE = '72061b47'
 
 /** A column. `prepare` runs before the cluster starts. */
-export type ProcessEvent = Event<ProcessSite> & { prepare?(site: ProcessSite): void }
+export type ProcessEvent = Event<ProcessFixture> & { prepare?(site: ProcessFixture): void }
 
 /** Restarts processes one at a time. */
-async function roll(site: ProcessSite, user: User, ids: readonly number[]): Promise<void> {
+async function roll(site: ProcessFixture, user: User, ids: readonly number[]): Promise<void> {
   for (const id of ids) {
     await site.stop([id])
     await site.start(id)

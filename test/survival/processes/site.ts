@@ -21,7 +21,7 @@ export const GATEWAY = 4
 const OFFSETS = { kafka: 0, internal: 100, second: 200, http: 300 }
 
 /** The processes. Changed fields take effect at the next start. */
-export class ProcessSite {
+export class ProcessFixture {
   readonly folder: string = newFolder('survival')
   launcher: string = STRATALOG
   settings: Record<string, string> = { ...SETTINGS, 'journal.file.bytes': '4194304' }

@@ -7,7 +7,7 @@ import { listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { listOf } from '../../edge/support.ts'
 import { TIERED, patiently, sleep, type User } from '../user.ts'
 import { ARCHIVE_MS, healthy, moveBucket, rebuild } from './events.ts'
-import type { Region, SimSite } from './site.ts'
+import type { Region, SimFixture } from './site.ts'
 
 const APPLY = 'apply - --owner team'
 
@@ -42,7 +42,7 @@ async function kill(user: User, value: string): Promise<void> {
 }
 
 /** The cases by name. Each throws if the product is wrong. */
-export const CASES: Readonly<Record<string, (site: SimSite, user: User) => Promise<void>>> = {
+export const CASES: Readonly<Record<string, (site: SimFixture, user: User) => Promise<void>>> = {
   async 'a deleted group repeats no job that was sent back'(_, user) {
     const settings = { ...TIERED, 'retention.ms': '60000', 'segment.ms': '10000' }
     await user.log.createTopic('jobs', { partitions: 1, settings })

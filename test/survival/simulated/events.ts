@@ -7,7 +7,7 @@ import { SimBucket } from '../../sim/object-store.ts'
 import type { Machine } from '../../simulator/machine.ts'
 import type { Event, Trial } from '../table.ts'
 import { patiently, sleep, type User } from '../user.ts'
-import type { Region, SimSite } from './site.ts'
+import type { Region, SimFixture } from './site.ts'
 
 /** The time in which the bucket gets all records and a moment after them. */
 export const ARCHIVE_MS = 45_000
@@ -32,7 +32,7 @@ export async function rebuild({ cluster }: Region, user: User, flags = ''): Prom
   await healthy(user)
 }
 
-async function restore({ east }: SimSite, trial: Trial, flags = ''): Promise<void> {
+async function restore({ east }: SimFixture, trial: Trial, flags = ''): Promise<void> {
   await sleep(ARCHIVE_MS)
   await trial.strike(() => east.cluster.machines.forEach((machine) => machine.wipe()))
   await rebuild(east, trial.user, flags)
@@ -70,7 +70,7 @@ async function caughtUp(user: User, target: Region): Promise<void> {
 const fromFlag = ({ access }: Region): string =>
   `--from ${access.bootstrap.map(({ host, port }) => `${host}:${port}`).join()}`
 
-async function mirror(site: SimSite, { user }: Trial): Promise<Region> {
+async function mirror(site: SimFixture, { user }: Trial): Promise<Region> {
   const west = await site.addRegion('west')
   user.access = west.access
   await healthy(user)
@@ -90,7 +90,7 @@ async function alter(user: User, topic: string, flags: string): Promise<void> {
 const lose = ({ cluster }: Region): void => cluster.machines.forEach((machine) => machine.kill())
 
 /** The columns, by their names. */
-export const SIMULATED: Readonly<Record<string, Event<SimSite>>> = {
+export const SIMULATED: Readonly<Record<string, Event<SimFixture>>> = {
   crash: {
     title: 'A crash',
     story: 'All brokers lose power at once, and start again.',

@@ -9,9 +9,9 @@ import { User } from '../user.ts'
 import { CASES } from './cases.ts'
 import { SIMULATED, healthy } from './events.ts'
 import { enter } from './process.ts'
-import { SimSite } from './site.ts'
+import { SimFixture } from './site.ts'
 
-function simulate(seed: number, run: (site: SimSite) => Promise<string[]>): Promise<string[]> {
+function simulate(seed: number, run: (site: SimFixture) => Promise<string[]>): Promise<string[]> {
   const settings = {
     ...SETTINGS,
     'store.url': 's3://bucket',
@@ -20,7 +20,7 @@ function simulate(seed: number, run: (site: SimSite) => Promise<string[]>): Prom
   }
   let leave = (): void => undefined
   const running = SimCluster.run({ seed, settings, hasHttp: true }, async (cluster) => {
-    const site = new SimSite(cluster)
+    const site = new SimFixture(cluster)
     leave = enter(cluster, site.fetch)
     const problems = await run(site)
     for (const { cluster: one, stage } of site.regions.values()) {

@@ -8,7 +8,7 @@ import { restoreCluster } from '../../../src/services/restore/broker/restore.ts'
 import type { Services } from '../../../src/cli/services.ts'
 import { Settings } from '../../../src/config/settings.ts'
 import { servingApp } from '../../../src/http-app.ts'
-import { Stage, type Http } from '../../edge/cluster/stage.ts'
+import { HttpFixture, type Http } from '../../edge/cluster/stage.ts'
 import { peeking } from '../../services/iceberg/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
@@ -23,7 +23,7 @@ import type { Access } from '../user.ts'
 /** One cluster. A restore's `--data-dir` is the id of a machine. */
 export class Region {
   readonly cluster: SimCluster
-  readonly stage: Stage
+  readonly stage: HttpFixture
   /** The buckets by their URLs. */
   readonly buckets = new Map<string, SimBucket>()
   gateway: Http = () => Promise.reject(new Error('ECONNREFUSED'))
@@ -32,7 +32,7 @@ export class Region {
 
   constructor(cluster: SimCluster, name: string) {
     this.cluster = cluster
-    this.stage = new Stage(cluster, (machine) => this.#appOf(machine))
+    this.stage = new HttpFixture(cluster, (machine) => this.#appOf(machine))
     this.#bucket = cluster.bucket
     this.#url = `http://${name}`
     this.buckets.set('s3://bucket', cluster.bucket)
@@ -99,7 +99,7 @@ export class Region {
 }
 
 /** The cluster `east`, and the regions that an event adds. */
-export class SimSite {
+export class SimFixture {
   readonly east: Region
   readonly regions = new Map<string, Region>()
 

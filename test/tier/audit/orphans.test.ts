@@ -17,7 +17,7 @@ import { entryAt, ORDERS, seeded } from '../support.ts'
 const GRACE_MS = 60_000
 
 /** A bucket and the partition's leaders in different epochs. */
-class Rig {
+class Fixture {
   readonly scheduler = new Scheduler()
   readonly bucket = new SimBucket(this.scheduler, new Prng(1))
   readonly clock = new SimClock(this.scheduler)
@@ -53,7 +53,7 @@ class Rig {
 
 describe('OrphanCollector', () => {
   it('deletes an orphan after two scans a grace period apart', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
     expect(await rig.run(orphans.collect([key]))).toBe(0)
@@ -65,7 +65,7 @@ describe('OrphanCollector', () => {
   })
 
   it('restarts the grace period if a scan did not find the orphan', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const { orphans } = rig.leader(3)
     const key = await rig.put(entryAt(0, 10))
     await rig.run(orphans.collect([key]))
@@ -76,7 +76,7 @@ describe('OrphanCollector', () => {
   })
 
   it('fences previous leaders before tracking an orphan', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const [old, now] = [rig.leader(1), rig.leader(2)]
     const entry = { ...entryAt(0, 10), epoch: leaderEpoch(1) }
     await rig.run(old.archive.load())
@@ -89,7 +89,7 @@ describe('OrphanCollector', () => {
   })
 
   it('gives a full grace period to an object that an old leader just referenced', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const [old, now] = [rig.leader(1), rig.leader(2)]
     const entry = { ...entryAt(0, 10), epoch: leaderEpoch(1) }
     const key = await rig.put(entry)
@@ -106,7 +106,7 @@ describe('OrphanCollector', () => {
   })
 
   it('keeps pending and referenced objects, and those of a newer leader', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const { archive, orphans } = rig.leader(3)
     const named = entryAt(0, 10)
     const keys = [

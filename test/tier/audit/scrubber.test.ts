@@ -62,7 +62,7 @@ class Archive implements ScrubbedArchive {
   }
 }
 
-class Rig {
+class Fixture {
   readonly scheduler = new Scheduler()
   readonly telemetry = new SimTelemetry()
   readonly scrubber: Scrubber
@@ -106,7 +106,7 @@ const finding = (fault: AuditFinding['fault'], key: string): AuditFinding => ({
 describe('Scrubber', () => {
   it('verifies and counts every byte of every archive', async () => {
     const [one, two] = [new Archive('one', 3), new Archive('two', 2)]
-    const rig = new Rig([one, two], MiB)
+    const rig = new Fixture([one, two], MiB)
     await rig.round()
     expect([one.read, two.read]).toEqual([
       [0, 1, 2],
@@ -122,7 +122,7 @@ describe('Scrubber', () => {
     const one = new Archive('one', 3)
     one.findings = [finding('orphaned', 'a'), finding('missing', 'b'), finding('orphaned', 'c')]
     one.bad.add(1)
-    const rig = new Rig([one], MiB)
+    const rig = new Fixture([one], MiB)
     await rig.round()
     expect(one.orphanKeys).toEqual([['a', 'c']])
     expect(one.damages).toEqual(['b', 'seg-1'])
@@ -140,7 +140,7 @@ describe('Scrubber', () => {
 
   it('respects the rate limit', async () => {
     const one = new Archive('one', 8)
-    const rig = new Rig([one], MiB / 2, 2 * INTERVAL_MS)
+    const rig = new Fixture([one], MiB / 2, 2 * INTERVAL_MS)
     await rig.round()
     expect(rig.scheduler.nowMs).toBeGreaterThanOrEqual(16_000)
     expect(rig.scheduler.nowMs).toBeLessThan(17_000)
@@ -148,7 +148,7 @@ describe('Scrubber', () => {
 
   it('reads no content at a rate of 0', async () => {
     const one = new Archive('one', 3)
-    const rig = new Rig([one], 0)
+    const rig = new Fixture([one], 0)
     await rig.round()
     expect([one.read, one.orphanKeys]).toEqual([[], [[]]])
   })
@@ -156,7 +156,7 @@ describe('Scrubber', () => {
   it('ends the round and logs once when the store is unreachable', async () => {
     const [one, two] = [new Archive('one', 1), new Archive('two', 1)]
     one.trouble = new OperatingError('retry', 'The store is away')
-    const rig = new Rig([one, two], MiB)
+    const rig = new Fixture([one, two], MiB)
     await rig.round()
     expect([two.read, rig.count('scrub_rounds_total')]).toEqual([[], 0])
     expect(rig.lines).toEqual(['info cannot scrub {"archive":"one","reason":"The store is away"}'])
@@ -168,7 +168,7 @@ describe('Scrubber', () => {
   it('continues with the next archive after a refusal', async () => {
     const [one, two] = [new Archive('one', 1), new Archive('two', 1)]
     one.trouble = new OperatingError('refused', 'No')
-    const rig = new Rig([one, two], MiB)
+    const rig = new Fixture([one, two], MiB)
     await rig.round()
     expect(two.read).toEqual([0])
     expect(rig.lines).toEqual(['warn cannot scrub {"archive":"one","reason":"No"}'])
@@ -177,7 +177,7 @@ describe('Scrubber', () => {
   it('checks every listing before any content, and gives each archive its turn', async () => {
     const [one, two] = [new Archive('one', 25), new Archive('two', 25)]
     for (const archive of [one, two]) archive.findings = [finding('missing', archive.name)]
-    const rig = new Rig([one, two], MiB)
+    const rig = new Fixture([one, two], MiB)
     expect(await rig.round()).toBe(false)
     expect([one.damages, two.damages]).toEqual([['one'], ['two']])
     for (let round = 1; round < 6; round++) await rig.round()
@@ -187,7 +187,7 @@ describe('Scrubber', () => {
 
   it('reads content even if the listings take longer than the interval', async () => {
     const one = new Archive('one', 3)
-    const rig = new Rig([one], MiB)
+    const rig = new Fixture([one], MiB)
     const clock = new SimClock(rig.scheduler)
     one.collectOrphans = () => sleep(clock, 2 * INTERVAL_MS).then(() => 0)
     await rig.round()
@@ -197,7 +197,7 @@ describe('Scrubber', () => {
   it('keeps reporting damage that a short round does not reach', async () => {
     const one = new Archive('one', 50)
     one.bad.add(3)
-    const rig = new Rig([one], MiB)
+    const rig = new Fixture([one], MiB)
     for (let round = 0; round < 2; round++) await rig.round()
     expect(rig.lines).toEqual([expect.stringContaining('archive is damaged')])
     one.bad.clear()
@@ -208,13 +208,13 @@ describe('Scrubber', () => {
   it('reaches every segment although it starts anew each time (Redpanda 13884)', async () => {
     const [one, prng] = [new Archive('one', 50), new Prng(1)]
     for (let start = 0; start < 40; start++)
-      await Object.assign(new Rig([one], MiB), { random: () => prng.float() }).round()
+      await Object.assign(new Fixture([one], MiB), { random: () => prng.float() }).round()
     expect(new Set(one.read).size).toBe(50)
   })
 
   it('begins within an hour, so that daily restarts do not prevent its rounds', async () => {
     const hourMs = 3_600_000
-    const rig = new Rig([new Archive('one', 1)], MiB, 24 * hourMs)
+    const rig = new Fixture([new Archive('one', 1)], MiB, 24 * hourMs)
     rig.scrubber.start()
     await rig.scheduler.advance(24 * hourMs - 1)
     expect(rig.count('scrub_rounds_total')).toBe(1)
@@ -224,7 +224,7 @@ describe('Scrubber', () => {
 
   it('repeats rounds and can be closed during one', async () => {
     const one = new Archive('one', 3)
-    const rig = new Rig([one], MiB)
+    const rig = new Fixture([one], MiB)
     rig.scrubber.start()
     await rig.scheduler.advance(2 * INTERVAL_MS + 3_500)
     expect(rig.count('scrub_rounds_total')).toBe(1)

@@ -17,15 +17,15 @@ import {
 } from '../../../src/services/restore/core/partition.ts'
 import { archiveSize, type Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { crypto } from '../../log/batches.ts'
-import { Harness, Model } from '../../log/store-harness.ts'
+import { LogFixture, Model } from '../../log/store-harness.ts'
 import { tools } from '../../record/support.ts'
 import { SimDisk } from '../../sim/disk.ts'
-import { Bed, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../bed.ts'
 
 afterEach(endBeds)
 
 /** The objects of a bucket with three archived segments. */
-async function archivedObjects(bed: Bed): Promise<Map<string, Uint8Array>> {
+async function archivedObjects(bed: TierFixture): Promise<Map<string, Uint8Array>> {
   for (let i = 0; i < 3; i++) await bed.segment()
   await bed.quiesce()
   return bed.bucket().snapshot()
@@ -37,7 +37,7 @@ async function holding(objects: ReadonlyMap<string, Uint8Array>): Promise<Object
   return store
 }
 
-const restored = (bed: Bed, store: ObjectStore): Promise<RestoredPartition | null> =>
+const restored = (bed: TierFixture, store: ObjectStore): Promise<RestoredPartition | null> =>
   restorePartition(
     { disk: createMemoryDisk(8 * MiB), store, ...tools, crypto, generation: 1 },
     bed.tier.owner,
@@ -45,14 +45,14 @@ const restored = (bed: Bed, store: ObjectStore): Promise<RestoredPartition | nul
 
 describe('restorePartition()', () => {
   it('restores an archive, and returns null if there is none', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const objects = await archivedObjects(bed)
     expect(await restored(bed, await holding(objects))).toMatchObject({ records: 18 })
     expect(await restored(bed, openMemoryStore())).toBeNull()
   })
 
   it('notices any byte of the newest trailer that was altered', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const objects = await archivedObjects(bed)
     const newest = must(
       [...objects.keys()]
@@ -74,7 +74,7 @@ describe('restorePartition()', () => {
     }
   })
   it('continues at a round offset at least a billion later after each restore', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const store = await holding(await archivedObjects(bed))
     const billion = 1_000_000_000
     for (const [from, to] of [
@@ -94,7 +94,7 @@ describe('restorePartition()', () => {
   })
 
   it('declares a gap where nothing was archived', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const disk = createMemoryDisk(8 * MiB)
     const ports = { disk, store: openMemoryStore(), ...tools, crypto, generation: 1 }
     expect(await beginPartition(ports, bed.tier.owner)).toMatchObject({
@@ -105,7 +105,7 @@ describe('restorePartition()', () => {
   })
 
   it('makes the gap durable before it returns', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     const store = await holding(await archivedObjects(bed))
     const { scheduler, models } = bed.harness
     const disk = new SimDisk(scheduler, new Prng(5))
@@ -116,7 +116,7 @@ describe('restorePartition()', () => {
     )
     for (const image of disk.crashImages(8)) {
       const { settings, index } = must(models[0], 'A model')
-      const opened = await Harness.open({ scheduler, disk: image }, [new Model(index, settings)])
+      const opened = await LogFixture.open({ scheduler, disk: image }, [new Model(index, settings)])
       const log = opened.at(0)
       expect([log.logStart, log.localStart, log.nextOffset]).toEqual([0, 18, nextOffset])
       opened.clock.kill()

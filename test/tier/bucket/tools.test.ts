@@ -10,7 +10,7 @@ import { intakeKey, receiptKey } from '../../../src/tier/intake/intake-keys.ts'
 import { encodeIntake } from '../../../src/tier/intake/intake-object.ts'
 import { encodeReceipts } from '../../../src/tier/intake/receipt.ts'
 import { kindOf, type ObjectKind } from '../../../src/tier/kinds.ts'
-import { PROMPT, valuesOf, withSite, type Site } from '../../services/diskless/support.ts'
+import { PROMPT, valuesOf, withFixture, type Fixture } from '../../services/diskless/support.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
@@ -19,25 +19,25 @@ import { restoreMachine } from '../../simulator/restored.ts'
 const settings = { 'tier.snapshot.interval.ms': '1000', 'intake.check.interval.ms': '1000' }
 const ALONE = { brokers: 1, replicas: [[1]], settings }
 
-const cryptoOf = ({ cluster }: Site) => simCrypto(cluster.prng.fork(), TOOLS.crypto)
-const newBucket = ({ cluster }: Site) => new SimBucket(cluster.scheduler, cluster.prng.fork())
+const cryptoOf = ({ cluster }: Fixture) => simCrypto(cluster.prng.fork(), TOOLS.crypto)
+const newBucket = ({ cluster }: Fixture) => new SimBucket(cluster.scheduler, cluster.prng.fork())
 const keysOf = (bucket: SimBucket, kind: ObjectKind): string[] =>
   bucket.keys().filter((key) => kindOf(key) === kind)
 
-async function faultsIn(site: Site, bucket: SimBucket, options: VerifyOptions = {}) {
+async function faultsIn(site: Fixture, bucket: SimBucket, options: VerifyOptions = {}) {
   const ports = { store: bucket.connect(), crypto: cryptoOf(site), clock: site.cluster.clock }
   const { findings } = await verifyBucket(ports, options)
   return findings.filter(isHarmful).map(({ fault, key, text }) => `${fault} ${key}: ${text}`)
 }
 
-async function copy(site: Site, to: SimBucket): Promise<string[]> {
+async function copy(site: Fixture, to: SimBucket): Promise<string[]> {
   const { bucket, clock } = site.cluster
   const ports = { crypto: cryptoOf(site), clock, from: bucket.connect(), to: to.connect() }
   return (await copyBucket(ports, {})).faults
 }
 
 /** Stores a request as a gateway does. The broker rejects one for another partition than 0. */
-async function putIntake(site: Site, bucket: SimBucket, value: string, partition = 0) {
+async function putIntake(site: Fixture, bucket: SimBucket, value: string, partition = 0) {
   const { clock, prng } = site.cluster
   const inbox = new Inbox({ store: bucket.connect(), clock, crypto: cryptoOf(site) })
   const producerId = NAMED_PRODUCER_ID_MIN + prng.below(1 << 20)
@@ -47,7 +47,7 @@ async function putIntake(site: Site, bucket: SimBucket, value: string, partition
 }
 
 /** Gives each value its own pack and order object. */
-async function write({ cluster, client, topic }: Site, values: string): Promise<void> {
+async function write({ cluster, client, topic }: Fixture, values: string): Promise<void> {
   for (const value of values) {
     await client.produce(topic, [value])
     await cluster.sleep(2500)
@@ -55,7 +55,7 @@ async function write({ cluster, client, topic }: Site, values: string): Promise<
 }
 
 /** Leaves a stopped cluster whose bucket has been through a restore. */
-async function fill(site: Site): Promise<void> {
+async function fill(site: Fixture): Promise<void> {
   const { cluster, client } = site
   const configs = { 'remote.storage.enable': 'true', ...PROMPT, 'iceberg.enable': 'true' }
   const topic = await client.createTopic('orders', {
@@ -74,7 +74,7 @@ async function fill(site: Site): Promise<void> {
 }
 
 test('verifyBucket() finds damage in each kind of object that has a check', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { bucket } = site.cluster
     await fill(site)
     expect(await faultsIn(site, bucket)).toEqual([])
@@ -94,7 +94,7 @@ test.each([
   ['pack', /^missing packs\/.*: clicks-0 needs it for offsets 1 to 1$/],
   ['order', /^missing order\/: no order object has offsets 1 to 1 of clicks-0$/],
 ] as const)('verifyBucket() names the offsets of a missing %s, by names alone', (kind, text) =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { bucket } = site.cluster
     await write(site, 'a')
     const before = keysOf(bucket, kind)
@@ -108,7 +108,7 @@ test.each([
 )
 
 test('verifyBucket() finds segments without a head, unless they may be the first upload', () =>
-  withSite({ ...ALONE, configs: PROMPT }, async (site) => {
+  withFixture({ ...ALONE, configs: PROMPT }, async (site) => {
     const { cluster } = site
     const { bucket } = cluster
     await write(site, 'a')
@@ -123,7 +123,7 @@ test('verifyBucket() finds segments without a head, unless they may be the first
   }))
 
 test('copyBucket() copies all but hints and the history of tables', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { cluster } = site
     const to = newBucket(site)
     await fill(site)
@@ -142,7 +142,7 @@ test('copyBucket() copies all but hints and the history of tables', () =>
   }))
 
 test('copyBucket() deletes its copy of a drained request, and no other', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { cluster } = site
     const to = newBucket(site)
     await cluster.machine(1).stop()
@@ -158,7 +158,7 @@ test('copyBucket() deletes its copy of a drained request, and no other', () =>
   }))
 
 test('copyBucket() names damaged objects in each run, and copies all others', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { bucket } = site.cluster
     const to = newBucket(site)
     await fill(site)
@@ -173,7 +173,7 @@ test('copyBucket() names damaged objects in each run, and copies all others', ()
   }))
 
 test('A restore appends a request again if it lacks the offsets of its receipt', () =>
-  withSite(ALONE, async (site) => {
+  withFixture(ALONE, async (site) => {
     const { cluster, topic } = site
     await write(site, 'a')
     await cluster.machine(1).stop()

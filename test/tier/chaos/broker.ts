@@ -33,7 +33,7 @@ import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SpoiledMemory } from '../support.ts'
 import { Gate } from './gate.ts'
 import type { ChaosPartition, Leading, Led } from './types.ts'
-import type { World } from './world.ts'
+import type { Fixture } from './world.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -51,7 +51,7 @@ const RULED = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15, a
 
 /** A process over the world's bucket. */
 export class ChaosBroker implements Leading {
-  readonly world: World
+  readonly world: Fixture
   readonly id: number
   readonly disk: SimDisk
   readonly clock: SimClock
@@ -72,7 +72,7 @@ export class ChaosBroker implements Leading {
   isOutlived = false
   state: 'opening' | 'up' | 'closing' | 'dead' = 'opening'
 
-  constructor(world: World, disk: SimDisk) {
+  constructor(world: Fixture, disk: SimDisk) {
     const { shape, scheduler, bucket, prng, flaw } = world
     this.world = world
     this.id = ++world.brokers

@@ -6,12 +6,12 @@ import { build } from '../../record/support.ts'
 import { joined } from '../../log/batches.ts'
 import type { ChaosBroker } from './broker.ts'
 import type { Led } from './types.ts'
-import type { World } from './world.ts'
+import type { Fixture } from './world.ts'
 
 const OUT_OF_RANGE = 1
 
 /** Produces one batch. The acknowledgement counts only while the process is the valid leader. */
-export function produce(world: World, broker: ChaosBroker, led: Led, ghost = false): void {
+export function produce(world: Fixture, broker: ChaosBroker, led: Led, ghost = false): void {
   const { prng, counts } = world
   const { partition, leader } = led
   const { store } = broker
@@ -47,7 +47,7 @@ export function produce(world: World, broker: ChaosBroker, led: Led, ghost = fal
 
 /** Fetches `fetches` times starting at `from`. Returns the next offset, or -1 on failure. */
 export async function consume(
-  world: World,
+  world: Fixture,
   broker: ChaosBroker,
   led: Led,
   from: number,
@@ -90,7 +90,7 @@ export async function consume(
 
 /** Asks for the first record at or after `timeMs`; false when it could not be answered. */
 export async function lookUp(
-  world: World,
+  world: Fixture,
   broker: ChaosBroker,
   led: Led,
   timeMs: number,

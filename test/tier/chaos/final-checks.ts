@@ -6,7 +6,7 @@ import { partitionPrefix } from '../../../src/tier/keys.ts'
 import type { ChaosBroker } from './broker.ts'
 import type { Led } from './types.ts'
 import { consume, lookUp } from './clients.ts'
-import type { World } from './world.ts'
+import type { Fixture } from './world.ts'
 
 /** Deadline for archiving once the store is healthy. It exceeds every backoff and timeout. */
 const ARCHIVED_MS = 300_000
@@ -15,7 +15,11 @@ const STEP_MS = 1_000
 const LATE_MS = 7_000
 
 /** Waits until the system is idle and runs the final checks. */
-export async function runFinalChecks(world: World, broker: ChaosBroker, prng: Prng): Promise<void> {
+export async function runFinalChecks(
+  world: Fixture,
+  broker: ChaosBroker,
+  prng: Prng,
+): Promise<void> {
   const { scheduler, shape } = world
   const led = [...broker.led.values()]
   world.calm = true
@@ -71,7 +75,7 @@ function isArchived({ leader, partition }: Led): boolean {
   )
 }
 
-async function lookAt(world: World, broker: ChaosBroker, led: Led, prng: Prng): Promise<void> {
+async function lookAt(world: Fixture, broker: ChaosBroker, led: Led, prng: Prng): Promise<void> {
   const { partition, leader } = led
   const { watch, truth, identity } = partition
   const { scheduler } = world

@@ -18,7 +18,7 @@ import { MemoryFile, crypto, joined } from '../../log/batches.ts'
 import { build } from '../../record/support.ts'
 import type { ChaosPartition } from './types.ts'
 import type { KnownBatch } from './reference-model.ts'
-import type { World } from './world.ts'
+import type { Fixture } from './world.ts'
 
 const SEGMENTS = 998
 const START_MS = Date.UTC(2026, 0, 1) - 3_600_000
@@ -31,7 +31,7 @@ interface History {
 let known: Promise<History> | null = null
 
 /** Adds a long history of `partition` to the bucket and the reference model. */
-export async function giveHistory(world: World, partition: ChaosPartition): Promise<void> {
+export async function giveHistory(world: Fixture, partition: ChaosPartition): Promise<void> {
   known ??= make()
   const { batches, objects } = await known
   const { state } = world.bucket

@@ -21,7 +21,7 @@ import { giveHistory } from './history.ts'
 import { runFinalChecks } from './final-checks.ts'
 import type { ChaosPartition, Led } from './types.ts'
 import type { ChaosCounts } from './counts.ts'
-import { World } from './world.ts'
+import { Fixture } from './world.ts'
 
 /** Time limit in virtual ms, far above the deadline of any call. */
 const OPEN_MS = 60_000
@@ -32,7 +32,7 @@ export async function simulate(
   seed: number,
   counts: ChaosCounts,
   flaw: Flaw = NONE,
-): Promise<World> {
+): Promise<Fixture> {
   const takeBack = flaw.plant?.()
   const life = new Simulation(seed, counts, flaw)
   try {
@@ -50,13 +50,13 @@ export async function simulate(
 }
 
 class Simulation {
-  readonly world: World
+  readonly world: Fixture
   #current: ChaosBroker
   /** Deposed processes that are still running. */
   #deposed: ChaosBroker[] = []
 
   constructor(seed: number, counts: ChaosCounts, flaw: Flaw) {
-    this.world = new World(seed, flaw, counts)
+    this.world = new Fixture(seed, flaw, counts)
     this.#current = new ChaosBroker(this.world, this.#newDisk())
   }
 

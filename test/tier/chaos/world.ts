@@ -27,7 +27,7 @@ function batchOf({ base, end, epoch }: SegmentEntry): KnownBatch {
 const TOPICS = ['0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60', 'a17c2d3e-4f50-4617-8293-a4b5c6d7e8f9']
 
 /** The state of one run. */
-export class World {
+export class Fixture {
   readonly prng: Prng
   readonly shape: Shape
   readonly flaw: Flaw

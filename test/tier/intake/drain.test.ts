@@ -49,7 +49,7 @@ class Log {
   }
 }
 
-interface Bed {
+interface Fixture {
   readonly store: ObjectStore
   readonly log: Log
   readonly isOurs: { value: boolean }
@@ -59,12 +59,12 @@ interface Bed {
   nowMs: number
 }
 
-function bed(): Bed {
+function bed(): Fixture {
   const log = new Log()
   const isOurs = { value: true }
   let drawn = 0
   const bytes = (count: number): Uint8Array => new Uint8Array(count).fill(++drawn)
-  const made: Bed = {
+  const made: Fixture = {
     isOurs,
     nowMs: 1_700_000_000_000,
     store: openMemoryStore({ nowMs: () => made.nowMs }),

@@ -34,13 +34,13 @@ const CONFIGS = {
   'tier.stores': 'main,spare',
 }
 
-interface Stage {
+interface Fixture {
   readonly c: SimCluster
   readonly topic: TopicRef
   readonly spare: SimBucket
 }
 
-const run = (keyring: Keyring | null, scenario: (stage: Stage) => Promise<void>): Promise<void> =>
+const run = (keyring: Keyring | null, scenario: (stage: Fixture) => Promise<void>): Promise<void> =>
   SimCluster.run({ seed: SEED, settings: SETTINGS, start: false }, async (c) => {
     const spare = new SimBucket(c.scheduler, c.prng.fork())
     for (const machine of c.machines) machine.mirrors = { spare }
@@ -69,7 +69,7 @@ async function headOf(bucket: SimBucket, { topicId }: TopicRef): Promise<Manifes
 }
 
 /** Produces each letter and waits until the mirror has it. */
-async function archive({ c, topic, spare }: Stage, letters: string): Promise<void> {
+async function archive({ c, topic, spare }: Fixture, letters: string): Promise<void> {
   for (const letter of letters) {
     const at = await c.client.produce(topic, [PLANTED + letter])
     await c.until(async () => {
@@ -80,11 +80,11 @@ async function archive({ c, topic, spare }: Stage, letters: string): Promise<voi
   }
 }
 
-const read = async ({ c, topic }: Stage): Promise<string> =>
+const read = async ({ c, topic }: Fixture): Promise<string> =>
   (await c.client.readAll(topic, 0)).map(({ value }) => value?.slice(PLANTED.length)).join('')
 const segments = (bucket: SimBucket, { topicId }: TopicRef): readonly string[] =>
   bucket.keys(`${topicPrefix(topicId)}0/seg/`)
-const contents = ({ c, spare }: Stage): string[] =>
+const contents = ({ c, spare }: Fixture): string[] =>
   [c.bucket, spare].flatMap((bucket) =>
     bucket.keys().map((key) => key + Buffer.from(bucket.peek(key) ?? []).toString('latin1')),
   )
@@ -94,7 +94,7 @@ const complaints = (c: SimCluster): string[] =>
     .map(formatLine)
     .filter((line) => /archive|scrub|background|fatal/.test(line))
 
-async function putIntake({ c, topic }: Stage, keyring: Keyring, partition = 0): Promise<void> {
+async function putIntake({ c, topic }: Fixture, keyring: Keyring, partition = 0): Promise<void> {
   const store = encryptedStore(c.bucket.connect(), keyring)
   const inbox = new Inbox({ store, clock: c.clock, crypto: simCrypto(c.prng.fork(), TOOLS.crypto) })
   const producer = { producerId: NAMED_PRODUCER_ID_MIN, producerEpoch: 0, baseSequence: 0 }

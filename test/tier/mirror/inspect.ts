@@ -5,16 +5,16 @@ import { decodeHead } from '../../../src/tier/manifest/head.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { crypto } from '../../log/batches.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
-import type { Bed } from '../bed.ts'
+import type { TierFixture } from '../bed.ts'
 
 /** The partition's manifest in the named bucket, or null. */
-export function manifestIn(bed: Bed, name: string): Manifest | null {
+export function manifestIn(bed: TierFixture, name: string): Manifest | null {
   const bytes = bed.bucket(name).peek(headKey(bed.tier.owner))
   return bytes === null ? null : decodeHead(crypto, bytes)
 }
 
 /** All audit findings for the named bucket, including orphans. */
-export async function faultsIn(bed: Bed, name: string): Promise<string[]> {
+export async function faultsIn(bed: TierFixture, name: string): Promise<string[]> {
   const manifest = manifestIn(bed, name)
   if (manifest === null) return ['no manifest']
   const store = bed.bucket(name).connect()

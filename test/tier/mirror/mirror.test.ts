@@ -6,7 +6,7 @@ import { offset } from '../../../src/base/units.ts'
 import { headKey } from '../../../src/tier/keys.ts'
 import { ManifestRecovery } from '../../../src/tier/repair/recover.ts'
 import { TOOLS } from '../../simulator/records.ts'
-import { Bed, endBeds, GRACE_MS } from '../bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from '../bed.ts'
 import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
 afterEach(endBeds)
@@ -15,7 +15,7 @@ const two = { stores: ['main', 'cold'], settings: { stores: ['main', 'cold'] } }
 
 describe('a mirror', () => {
   it('holds the same keys and bytes as the primary', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     for (let i = 0; i < 10; i++) await bed.segment()
     await bed.quiesce()
     expect(bed.bucket('cold').keys()).toEqual(bed.bucket('main').keys())
@@ -28,7 +28,7 @@ describe('a mirror', () => {
   })
 
   it('copies from the local file while it exists', async () => {
-    const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+    const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const before = bed.bucket('main').requests.get
@@ -39,7 +39,7 @@ describe('a mirror', () => {
   })
 
   it('copies from the primary if the local file is missing or differs', async () => {
-    const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+    const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const log = bed.harness.at(0)
@@ -54,7 +54,7 @@ describe('a mirror', () => {
   })
 
   it('reports its lag after retention has shortened the primary', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.quiesce()
     expect([...bed.tier.lags()]).toEqual([['cold', 0]])
@@ -68,7 +68,7 @@ describe('a mirror', () => {
   })
 
   it('counts towards tier.ack.stores', async () => {
-    const bed = await Bed.fresh({
+    const bed = await TierFixture.fresh({
       stores: ['main', 'cold'],
       settings: { stores: ['main', 'cold'], ackStores: 2 },
     })
@@ -84,7 +84,7 @@ describe('a mirror', () => {
   })
 
   it('does not block the primary while it is unreachable', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     bed.bucket('cold').faults.window('outage', bed.harness.scheduler.nowMs)
     for (let i = 0; i < 3; i++) {
       await bed.segment()
@@ -97,7 +97,7 @@ describe('a mirror', () => {
   })
 
   it('deletes objects that retention and merges removed from the primary', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     for (let i = 0; i < 20; i++) {
       await bed.segment(1)
       await bed.round()
@@ -111,7 +111,7 @@ describe('a mirror', () => {
   })
 
   it('verifies and reuses the objects of an interrupted copy', async () => {
-    let bed = await Bed.fresh(two)
+    let bed = await TierFixture.fresh(two)
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.step()
     bed.bucket('cold').faults.failNth('put', 4, 'before', '/seg/')
@@ -124,7 +124,7 @@ describe('a mirror', () => {
   })
 
   it('is fenced permanently by a newer leader', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     await bed.segment()
     await bed.quiesce()
     const newer = await bed.restarted(2)
@@ -140,7 +140,7 @@ describe('a mirror', () => {
 
 describe('reads of two stores', () => {
   it('continue while either store is unreachable', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     for (let i = 0; i < 6; i++) await bed.segment()
     await bed.quiesce()
     for (const name of ['main', 'cold']) {
@@ -155,7 +155,7 @@ describe('reads of two stores', () => {
   it('survive and repair any lost or corrupt object in one store', async () => {
     for (const harm of ['lose', 'flip'] as const) {
       for (const name of ['main', 'cold']) {
-        let bed = await Bed.fresh(two)
+        let bed = await TierFixture.fresh(two)
         for (let i = 0; i < 3; i++) await bed.segment()
         await bed.quiesce()
         const keys = segmentsIn(bed.bucket(name))
@@ -174,7 +174,7 @@ describe('reads of two stores', () => {
   })
 
   it('trigger repairs without the scrubber', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.quiesce()
     for (const key of segmentsIn(bed.bucket('main'))) bed.bucket('main').flip(key, 100)
@@ -184,7 +184,7 @@ describe('reads of two stores', () => {
   })
 
   it('fail with the cause if no store has the object', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     await bed.segment()
     await bed.quiesce()
     for (const name of ['main', 'cold']) {
@@ -196,7 +196,7 @@ describe('reads of two stores', () => {
 
 describe('a move', () => {
   it('moves a live archive and empties the old store', async () => {
-    const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+    const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
     for (let i = 0; i < 5; i++) await bed.segment()
     await bed.quiesce()
     expect(bed.bucket('cold').keys()).toEqual([])
@@ -217,7 +217,7 @@ describe('a move', () => {
   })
 
   it('keeps the old store as a mirror if it is still listed', async () => {
-    let bed = await Bed.fresh(two)
+    let bed = await TierFixture.fresh(two)
     for (let i = 0; i < 5; i++) await bed.segment()
     await bed.quiesce()
     bed.configure({ stores: ['cold', 'main'] })
@@ -237,7 +237,7 @@ describe('a move', () => {
 
   it("stays done if the target's mirror takes a step meanwhile", async () => {
     for (let delayMs = 0; delayMs < 200; delayMs += 5) {
-      const bed = await Bed.fresh(two)
+      const bed = await TierFixture.fresh(two)
       await bed.segment()
       await bed.quiesce()
       const limit = bed.harness.at(0).nextOffset
@@ -251,7 +251,7 @@ describe('a move', () => {
 
   it('resumes after an interruption that left no primary', async () => {
     for (const fault of ['before', 'mute'] as const) {
-      let bed = await Bed.fresh({ stores: ['main', 'cold'] })
+      let bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
       for (let i = 0; i < 3; i++) await bed.segment()
       await bed.quiesce()
       bed.configure({ stores: ['cold'] })
@@ -271,7 +271,7 @@ describe('a move', () => {
 
   it('waits for both the source and the target store', async () => {
     for (const name of ['main', 'cold']) {
-      const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+      const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
       await bed.segment()
       await bed.quiesce()
       bed.configure({ stores: ['cold'] })
@@ -289,7 +289,7 @@ describe('a move', () => {
 
 describe('a partition whose stores contradict each other', () => {
   it('is not archived while two stores claim to be the primary', async () => {
-    let bed = await Bed.fresh({ stores: ['main', 'cold', 'third'] })
+    let bed = await TierFixture.fresh({ stores: ['main', 'cold', 'third'] })
     await bed.segment()
     await bed.quiesce()
     const key = headKey(bed.tier.owner)
@@ -305,7 +305,7 @@ describe('a partition whose stores contradict each other', () => {
   })
 
   it('keeps the records that only the mirror has after a rollback of the primary', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     const [main, key] = [bed.bucket('main'), headKey(bed.tier.owner)]
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step(6)
@@ -338,11 +338,11 @@ describe('a partition whose stores contradict each other', () => {
   })
 
   it('is not archived if only a mirror is configured', async () => {
-    const bed = await Bed.fresh(two)
+    const bed = await TierFixture.fresh(two)
     await bed.segment()
     await bed.quiesce()
     const copy = bed.bucket('cold').peek(headKey(bed.tier.owner)) ?? new Uint8Array(0)
-    const lone = await Bed.fresh()
+    const lone = await TierFixture.fresh()
     await lone.run(lone.bucket().connect().put(headKey(lone.tier.owner), copy))
     await lone.segment()
     const error = await lone.step().catch(asError)
@@ -351,7 +351,7 @@ describe('a partition whose stores contradict each other', () => {
   })
 
   it('waits for the grace period before emptying the old store', async () => {
-    const bed = await Bed.fresh({ stores: ['main', 'cold'] })
+    const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
     await bed.segment()
     await bed.quiesce()
     bed.configure({ stores: ['cold'] })

@@ -8,7 +8,7 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { offset } from '../../../src/base/units.ts'
 import { entryKey } from '../../../src/tier/manifest/entry.ts'
-import { Bed, endBeds, GRACE_MS } from '../bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from '../bed.ts'
 import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
 afterEach(endBeds)
@@ -27,17 +27,17 @@ const TROUBLE = { before: 0.06, lost: 0.06, throttle: 0.03, conflict: 0.03, slow
 /** One simulation run. */
 class Simulation {
   readonly #prng: Prng
-  #bed: Bed
+  #bed: TierFixture
   #list: readonly string[] = ['main']
   readonly met = new Map<string, number>()
 
-  private constructor(seed: number, bed: Bed) {
+  private constructor(seed: number, bed: TierFixture) {
     this.#prng = new Prng(seed)
     this.#bed = bed
   }
 
   static async begin(seed: number): Promise<Simulation> {
-    const life = new Simulation(seed, await Bed.fresh({ stores: STORES, seed: seed * 16 }))
+    const life = new Simulation(seed, await TierFixture.fresh({ stores: STORES, seed: seed * 16 }))
     life.#configure()
     return life
   }

@@ -5,7 +5,7 @@ import type { AbortedSpan } from '../../../src/log/state/aborted.ts'
 import { abortedCache, AbortedLists, stableEnd } from '../../../src/tier/read/aborted.ts'
 import { crypto, makeBatch } from '../../log/batches.ts'
 import { sealedFileOf } from '../upload/segments.ts'
-import { ArchiveBed } from './archive.ts'
+import { ArchiveFixture } from './archive.ts'
 
 const span = (producerId: number, first: number, last: number, stable: number): AbortedSpan => ({
   producerId,
@@ -22,8 +22,8 @@ const SPANS = [
 ]
 
 /** Segments of ten offsets with those transactions. */
-async function filled(): Promise<ArchiveBed> {
-  const bed = new ArchiveBed()
+async function filled(): Promise<ArchiveFixture> {
+  const bed = new ArchiveFixture()
   for (const [i, aborted] of SPANS.entries()) {
     const batches = [0, 5].map((at) => makeBatch({ base: i * 10 + at, count: 5, size: 100 }))
     const shape = i === 1 ? { aborted, open: 12 } : { aborted }

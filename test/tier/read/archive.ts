@@ -67,7 +67,7 @@ export interface Known {
 }
 
 /** The archive of one partition, and a reader of it. */
-export class ArchiveBed {
+export class ArchiveFixture {
   readonly scheduler = new Scheduler()
   readonly bucket = new SimBucket(this.scheduler, new Prng(2))
   readonly meter: MeteredStore

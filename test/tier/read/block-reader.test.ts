@@ -4,17 +4,17 @@ import { asError, OperatingError } from '../../../src/base/errors.ts'
 import { MiB } from '../../../src/base/units.ts'
 import { placeKey } from '../../../src/tier/read/block-reader.ts'
 import type { Block } from '../../../src/tier/read/read-memory.ts'
-import { AllCache, ArchiveBed, type ArchiveShape } from './archive.ts'
+import { AllCache, ArchiveFixture, type ArchiveShape } from './archive.ts'
 
 /** Twelve blocks and a bit. */
 const PLANS = Array.from({ length: 25 }, () => ({ size: MiB / 2, count: 2 }))
 
 let cache: AllCache
-let bed: ArchiveBed
+let bed: ArchiveFixture
 
-const fresh = async (shape: ArchiveShape = {}): Promise<ArchiveBed> => {
+const fresh = async (shape: ArchiveShape = {}): Promise<ArchiveFixture> => {
   cache = new AllCache()
-  const made = new ArchiveBed({ cache, ...shape })
+  const made = new ArchiveFixture({ cache, ...shape })
   await made.add(PLANS)
   return made
 }

@@ -6,7 +6,7 @@ import { withSegments } from '../../../src/tier/manifest/change.ts'
 import { joined } from '../../log/batches.ts'
 import { entryAt } from '../support.ts'
 import { sealedFile, type BatchPlan } from '../upload/segments.ts'
-import { ArchiveBed, type ArchiveShape, type Known } from './archive.ts'
+import { ArchiveFixture, type ArchiveShape, type Known } from './archive.ts'
 
 /** Batches with these payload sizes after the 61-byte header. */
 const of = (...sizes: number[]): BatchPlan[] => sizes.map((size) => ({ size, count: 3 }))
@@ -14,7 +14,7 @@ const of = (...sizes: number[]): BatchPlan[] => sizes.map((size) => ({ size, cou
 const concat = (batches: readonly Known[]): Uint8Array => joined(batches.map(({ bytes }) => bytes))
 
 /** Adds tiny, multi-block and overlapping segments, and batches larger than a block. */
-async function variety(bed: ArchiveBed): Promise<void> {
+async function variety(bed: ArchiveFixture): Promise<void> {
   await bed.add(of(10, 2_000, 0, 500))
   await bed.add(of(900_000, 300_000, 61, 1_500_000, 2_600_000, 40, 40, 700_000))
   await bed.add(of(...Array.from({ length: 40 }, (_, i) => 50_000 + ((i * 37) % 11) * 9_000)))
@@ -26,7 +26,7 @@ async function variety(bed: ArchiveBed): Promise<void> {
 
 describe('ColdReader.read()', () => {
   it('matches a linear scan from every offset', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await variety(bed)
     const last = bed.known.at(-1)?.end ?? 0
     const prng = new Prng(3)
@@ -50,7 +50,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('reads everything in a row, in steps of any size', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await variety(bed)
     const all = concat(bed.known)
     for (const maxBytes of [1, 70_000, MiB, 5 * MiB]) {
@@ -67,7 +67,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('needs two requests at first, one with the manifest and none when cached', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await variety(bed)
     const reader = bed.coldReader()
     const before = { ...bed.meter.counts }
@@ -82,7 +82,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('needs three when the offset is on a spilled page, and two for the next on it', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await bed.add(of(1_000))
     await bed.add(of(1_000))
     const end = bed.known.at(-1)?.end ?? 0
@@ -98,7 +98,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('reloads the manifest at its end and reports the end of the archive', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await bed.add(of(10, 10))
     const reader = bed.coldReader()
     await bed.read(0, {}, reader)
@@ -110,7 +110,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('skips compacted offsets', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     const gap = (size: number, left: number): BatchPlan => ({ size, count: 2, gap: left })
     await bed.add([gap(10, 5), gap(MiB - 71, 0), gap(900_000, 7), gap(300, 40)], { end: 100 })
     // One with nothing left, one whose batches end below its end, one as it was written.
@@ -140,13 +140,13 @@ describe('ColdReader.read()', () => {
   })
 
   it('steps to the end of an archive whose last batches were compacted away', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await bed.add([{ size: 10, count: 2 }], { end: 30 })
     expect(await bed.read(2)).toMatchObject({ bytes: 0, nextOffset: 30 })
   })
 
   it('returns its batches even if the read-ahead lookup fails', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     for (let i = 0; i < 3; i++) await bed.add(of(1_000))
     const end = bed.known.at(-1)?.end ?? 0
     const more = Array.from({ length: 1_200 }, (_, i) => entryAt(end + i * 10, 10))
@@ -162,7 +162,7 @@ describe('ColdReader.read()', () => {
   })
 
   it('distinguishes missing objects, corruption and aborted reads', async () => {
-    const bed = new ArchiveBed()
+    const bed = new ArchiveFixture()
     await bed.add(of(10, 10))
     await bed.add(of(10, 10))
     const [first = '', second = ''] = bed.bucket.keys().filter((key) => key.includes('/seg/'))
@@ -185,14 +185,14 @@ describe('ColdReader.read()', () => {
 describe('a sequential reader', () => {
   const SEGMENT = of(...Array.from({ length: 80 }, () => MiB / 5))
 
-  const long = async (count: number, shape: ArchiveShape = {}): Promise<ArchiveBed> => {
-    const bed = new ArchiveBed(shape)
+  const long = async (count: number, shape: ArchiveShape = {}): Promise<ArchiveFixture> => {
+    const bed = new ArchiveFixture(shape)
     for (let i = 0; i < count; i++) await bed.add(SEGMENT)
     return bed
   }
 
   async function readAll(
-    bed: ArchiveBed,
+    bed: ArchiveFixture,
     maxBytes: number,
   ): Promise<{ reads: number; ahead: number }> {
     const reader = bed.coldReader()

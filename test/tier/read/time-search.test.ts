@@ -7,7 +7,7 @@ import { findArchivedTime, newestArchivedMs } from '../../../src/tier/read/time-
 import { crypto } from '../../log/batches.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { sealedFileOf } from '../upload/segments.ts'
-import { ArchiveBed } from './archive.ts'
+import { ArchiveFixture } from './archive.ts'
 
 const tools = { crypto, compression: createCompression() }
 
@@ -19,7 +19,7 @@ interface Timed {
 const large = utf8('x'.repeat(100_000))
 
 /** Adds segments of real records with unordered timestamps. */
-async function filled(bed: ArchiveBed, prng: Prng, segments: number): Promise<Timed[]> {
+async function filled(bed: ArchiveFixture, prng: Prng, segments: number): Promise<Timed[]> {
   const all: Timed[] = []
   let next = 0
   for (let i = 0; i < segments; i++) {
@@ -46,7 +46,7 @@ describe('findArchivedTime()', () => {
   it('matches a linear search', async () => {
     const prng = new Prng(11)
     for (let round = 0; round < 6; round++) {
-      const bed = new ArchiveBed()
+      const bed = new ArchiveFixture()
       const all = await filled(bed, prng, 6)
       const last = all.length
       for (let look = 0; look < 60; look++) {
@@ -73,7 +73,7 @@ describe('findArchivedTime()', () => {
   })
 
   it('needs one request besides the one for the manifest, and seldom another', async () => {
-    const bed = new ArchiveBed({ cache: null })
+    const bed = new ArchiveFixture({ cache: null })
     const prng = new Prng(12)
     const all = await filled(bed, prng, 20)
     const range = { from: offset(0), to: offset(all.length) }

@@ -8,7 +8,7 @@ import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { ManifestRecovery, type RecoveryPlan } from '../../../src/tier/repair/recover.ts'
 import { tools } from '../../record/support.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
-import { Bed, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../bed.ts'
 import { manifestIn, segmentsIn } from '../mirror/inspect.ts'
 import { seeded } from '../support.ts'
 
@@ -27,16 +27,16 @@ const HARMS: readonly (readonly [
   ['it is damaged', async (bucket, key) => bucket.flip(key), 7],
 ]
 
-const of = (bed: Bed): ManifestRecovery =>
+const of = (bed: TierFixture): ManifestRecovery =>
   new ManifestRecovery({ ...tools, crypto: seeded(7), store: bed.bucket().connect() }, 0)
-const planOf = (bed: Bed): Promise<RecoveryPlan | null> =>
+const planOf = (bed: TierFixture): Promise<RecoveryPlan | null> =>
   bed.run(of(bed).plan({ ...bed.tier.owner, epoch: leaderEpoch(0) }, () => undefined))
-const write = (bed: Bed, recovery: RecoveryPlan): Promise<void> =>
+const write = (bed: TierFixture, recovery: RecoveryPlan): Promise<void> =>
   bed.run(of(bed).write(recovery, NOW_MS))
 
 describe('ManifestRecovery', () => {
   it.each(HARMS)('rebuild the manifest when %s', async (_, harm, adopted) => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
     const key = headKey(bed.tier.owner)
@@ -64,7 +64,7 @@ describe('ManifestRecovery', () => {
   })
 
   it('declare a gap for lost offsets', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const keys = bed.bucket().keys()
@@ -81,8 +81,8 @@ describe('ManifestRecovery', () => {
   })
 
   /** An archive with two epochs, an expired start and leftover objects. */
-  const aged = async (): Promise<Bed> => {
-    const bed = await Bed.fresh()
+  const aged = async (): Promise<TierFixture> => {
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 2; i++) await bed.segment()
     bed.harness.startEpoch(0)
     for (let i = 0; i < 4; i++) await bed.segment()
@@ -126,7 +126,7 @@ describe('ManifestRecovery', () => {
   })
 
   it('replace only the head seen during planning', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 3; i++) await bed.segment()
     await bed.step()
     const key = headKey(bed.tier.owner)
@@ -140,7 +140,7 @@ describe('ManifestRecovery', () => {
   })
 
   it('adopt a lost segment that reappears after an interrupted recovery', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const [, second = ''] = segmentsIn(bed.bucket())
@@ -159,7 +159,7 @@ describe('ManifestRecovery', () => {
   })
 
   it('report missing segments at either end', async () => {
-    const bed = await Bed.fresh()
+    const bed = await TierFixture.fresh()
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const [first = '', , , last = ''] = segmentsIn(bed.bucket())
@@ -179,6 +179,6 @@ describe('ManifestRecovery', () => {
   })
 
   it('do nothing for an empty partition', async () => {
-    expect(await planOf(await Bed.fresh())).toBeNull()
+    expect(await planOf(await TierFixture.fresh())).toBeNull()
   })
 })

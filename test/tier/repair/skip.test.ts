@@ -14,7 +14,7 @@ import {
 import type { OffsetRange } from '../../../src/tier/repair/survey.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import { tools } from '../../record/support.ts'
-import { Bed, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../bed.ts'
 import { seeded } from '../support.ts'
 
 afterEach(endBeds)
@@ -25,8 +25,8 @@ const SEGMENTS = 3
 const BATCHES = 52
 
 /** Three archived segments of two and a half MiB. */
-async function largeSegments(): Promise<Bed> {
-  const bed = await Bed.fresh({ settings: { segmentBytes: 64 * MiB } })
+async function largeSegments(): Promise<TierFixture> {
+  const bed = await TierFixture.fresh({ settings: { segmentBytes: 64 * MiB } })
   for (let segment = 0; segment < SEGMENTS; segment++) {
     for (let i = 0; i < BATCHES; i++) {
       bed.harness.append(0, { size: 50_000, count: 2 })
@@ -41,7 +41,9 @@ async function largeSegments(): Promise<Bed> {
 const segmentsOf = (bucket: SimBucket): string[] =>
   bucket.keys().filter((key) => parseKey(key)?.kind === 'segment')
 
-async function lostIn(bed: Bed): Promise<{ records: LostRecords; damaged: DamagedSegment[] }> {
+async function lostIn(
+  bed: TierFixture,
+): Promise<{ records: LostRecords; damaged: DamagedSegment[] }> {
   const ports = { ...tools, crypto: seeded(7), store: bed.bucket().connect() }
   const records = new LostRecords(ports, must(bed.tier.manifest, 'A manifest'))
   const find = async (): Promise<DamagedSegment[]> => {

@@ -8,7 +8,7 @@ import { Scheduler, SimClock } from '../../sim/clock.ts'
 
 const KIB = 1024
 
-interface Rig {
+interface Fixture {
   readonly scheduler: Scheduler
   readonly hedging: Hedging
   readonly counts: { hedges: { value: number }; hedgesWon: { value: number } }
@@ -18,13 +18,13 @@ interface Rig {
   aborted(): number
 }
 
-const make = (): Rig => {
+const make = (): Fixture => {
   const scheduler = new Scheduler()
   const counts = { hedges: { value: 0 }, hedgesWon: { value: 0 } }
   const options = { firstMs: 200, leastMs: 20, shareMax: 0.05 }
   const hedging = new Hedging(new SimClock(scheduler), options, counts)
   let aborted = 0
-  const read: Rig['read'] = (answers, size = KIB) => {
+  const read: Fixture['read'] = (answers, size = KIB) => {
     let sent = 0
     return hedging.run(size, new AbortController().signal, (signal) => {
       const [delayMs, value] = answers[sent++] ?? [0, new Error('Too many requests')]

@@ -12,7 +12,7 @@ import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { LIMITS } from './retry-simulation.ts'
 
-interface Rig {
+interface Fixture {
   readonly scheduler: Scheduler
   readonly bucket: SimBucket
   readonly store: MeteredStore
@@ -21,14 +21,14 @@ interface Rig {
   sample(name: string, labels: Record<string, string>): number | undefined
 }
 
-const make = (change: Partial<MeteredOptions> = {}): Rig => {
+const make = (change: Partial<MeteredOptions> = {}): Fixture => {
   const scheduler = new Scheduler()
   const bucket = new SimBucket(scheduler, new Prng(1))
   const telemetry = createTelemetry({ level: 'error', processMetrics: false, write: () => true })
   const clock = new SimClock(scheduler)
   const metrics = new StoreMetrics(telemetry)
   const store = metered(bucket.connect(), { clock, metrics, name: 'one', scopesMax: 3, ...change })
-  const sample: Rig['sample'] = (name, labels) => {
+  const sample: Fixture['sample'] = (name, labels) => {
     const wanted = JSON.stringify(Object.entries({ store: 'one', ...labels }).sort())
     const family = parseMetrics(telemetry.render('text'), 'text').get(
       name.replace(/_(count|sum)$/, ''),

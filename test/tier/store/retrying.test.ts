@@ -13,14 +13,14 @@ import { SimTelemetry } from '../../sim/telemetry.ts'
 import { LIMITS, simulate } from './retry-simulation.ts'
 import type { Flaw } from './retry-simulation.ts'
 
-interface Rig {
+interface Fixture {
   readonly scheduler: Scheduler
   readonly bucket: SimBucket
   readonly store: RetryingStore
   readonly below: ObjectStore
 }
 
-const make = (change: Partial<RetryingOptions> = {}, below?: ObjectStore): Rig => {
+const make = (change: Partial<RetryingOptions> = {}, below?: ObjectStore): Fixture => {
   const scheduler = new Scheduler()
   const prng = new Prng(1)
   const bucket = new SimBucket(scheduler, prng.fork())

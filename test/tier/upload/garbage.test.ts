@@ -17,7 +17,7 @@ const GRACE_MS = 60_000
 /** Time for a few requests, much less than a grace. */
 const SOON_MS = 5_000
 
-class Rig {
+class Fixture {
   readonly scheduler = new Scheduler()
   readonly bucket = new SimBucket(this.scheduler, new Prng(1))
   readonly clock = new SimClock(this.scheduler)
@@ -68,7 +68,7 @@ class Rig {
 
 describe('GarbageQueue', () => {
   it('deletes objects only after the grace period', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(45)))
     expect(rig.archive.manifest).toMatchObject({ logStart: 45 })
@@ -89,7 +89,7 @@ describe('GarbageQueue', () => {
   })
 
   it('deletes only the objects that are due', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(20)))
     await rig.scheduler.advance(GRACE_MS / 2)
@@ -103,7 +103,7 @@ describe('GarbageQueue', () => {
   })
 
   it('removes nothing once a newer leader has taken over', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(50)))
     await rig.add(1, rig.leader(4))
@@ -116,7 +116,7 @@ describe('GarbageQueue', () => {
   })
 
   it('removes nothing while the manifest cannot be read, or is an older one', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(10)
     const [key = ''] = rig.bucket.keys().filter((one) => one.endsWith('/head'))
     const older = rig.bucket.peek(key) ?? new Uint8Array(0)
@@ -132,7 +132,7 @@ describe('GarbageQueue', () => {
   })
 
   it('removes the rest after a removal that failed', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(10)
     await rig.run(rig.garbage.trim(rig.archive, offset(80)))
     await rig.scheduler.advance(GRACE_MS)
@@ -144,7 +144,7 @@ describe('GarbageQueue', () => {
   })
 
   it('deletes pages and the segments they list', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const { pages = [] } = rig.archive.manifest ?? {}
     expect(pages.length).toBeGreaterThan(1)
@@ -160,7 +160,7 @@ describe('GarbageQueue', () => {
   })
 
   it('trims a missing page whose segments are unknown', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const [lost = '', rotten = ''] = rig.bucket.keys().filter((key) => key.includes('/page/'))
     rig.bucket.lose(lost)
@@ -182,7 +182,7 @@ describe('GarbageQueue', () => {
   })
 
   it('keeps objects that a damaged page may reference, and continues', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     for (let i = 0; i < 4; i++) await rig.add(700)
     const [first, second] = rig.archive.manifest?.pages ?? []
     await rig.run(rig.garbage.trim(rig.archive, first?.end ?? offset(0)))
@@ -194,7 +194,7 @@ describe('GarbageQueue', () => {
   })
 
   it('keeps keys queued during a delete when the grace period is 0', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const store = rig.bucket.connect()
     const deps = { store, pages: new PageCache(crypto, 1 << 20), clock: rig.clock }
     const garbage = new GarbageQueue(deps, ORDERS, 0)
@@ -214,7 +214,7 @@ describe('GarbageQueue', () => {
   })
 
   it('keeps an object that is referenced again', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(3)
     const keys = rig.bucket.keys().filter((key) => key.includes('/seg/'))
     rig.garbage.add(keys)
@@ -224,7 +224,7 @@ describe('GarbageQueue', () => {
   })
 
   it('writes a log start inside a segment once, and frees nothing', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     await rig.add(3)
     await rig.run(rig.garbage.trim(rig.archive, offset(9)))
     expect([rig.archive.manifest?.logStart, rig.garbage.size]).toEqual([9, 0])

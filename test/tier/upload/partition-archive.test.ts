@@ -20,7 +20,7 @@ import { bare, entryAt, ORDERS, seeded } from '../support.ts'
 const KEY = headKey(ORDERS)
 
 /** A bucket and leaders of one partition that archive into it. */
-class Rig {
+class Fixture {
   readonly scheduler = new Scheduler()
   readonly bucket: SimBucket
   #leaders = 0
@@ -80,7 +80,7 @@ const more = (manifest: Manifest, count = 1): Manifest => {
 
 describe('PartitionArchive', () => {
   it('replaces and caches the manifest', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     expect(await rig.add(archive)).toBe(10)
     expect(await rig.add(archive)).toBe(20)
@@ -94,7 +94,7 @@ describe('PartitionArchive', () => {
   it.each(['lost', 'hang', 'drop', 'before', 'mute', 'conflict'] as const)(
     'loses nothing and does nothing twice when a replacement meets %s',
     async (fault) => {
-      const rig = new Rig()
+      const rig = new Fixture()
       const archive = rig.leader(3)
       await rig.add(archive)
       rig.bucket.faults.failNth('put', 1, fault)
@@ -117,7 +117,7 @@ describe('PartitionArchive', () => {
   )
 
   it('recognises its own write when a retry conflicts', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const inner = rig.bucket.connect()
     const repeating: ObjectStore = {
       ...wrapped(inner),
@@ -136,7 +136,7 @@ describe('PartitionArchive', () => {
   })
 
   it('is fenced permanently by a newer epoch', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const old = rig.leader(3)
     await rig.add(old)
     const next = rig.leader(4)
@@ -155,7 +155,7 @@ describe('PartitionArchive', () => {
   })
 
   it('takes over from an older epoch, whatever that is doing', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const old = rig.leader(3)
     const next = rig.leader(4)
     await rig.add(old)
@@ -167,7 +167,7 @@ describe('PartitionArchive', () => {
 
   it('races with another of the same epoch, and neither loses a segment', async () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const rig = new Rig(seed)
+      const rig = new Fixture(seed)
       rig.bucket.faults.rates = { lost: 0.1, before: 0.1, conflict: 0.1, slow: 0.2 }
       const sums = [0, 0]
       const lives = [rig.leader(5), rig.leader(5)].map(async (archive, i) => {
@@ -200,7 +200,7 @@ describe('PartitionArchive', () => {
   })
 
   it('reports a vanished manifest and does not recreate it', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     await rig.add(archive)
     rig.bucket.lose(KEY)
@@ -216,7 +216,7 @@ describe('PartitionArchive', () => {
   })
 
   it('detects a vanished manifest from the cached copy', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const earlier = rig.leader(3)
     await rig.add(earlier)
     rig.bucket.lose(KEY)
@@ -226,7 +226,7 @@ describe('PartitionArchive', () => {
   })
 
   it('detects a rolled-back manifest', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     await rig.add(archive)
     const older = must(rig.bucket.peek(KEY), 'a head')
@@ -258,7 +258,7 @@ describe('PartitionArchive', () => {
       [newer, 'refused', 'use the newer Stratalog'],
     ]
     for (const [bytes, kind, text] of cases) {
-      const rig = new Rig()
+      const rig = new Fixture()
       await rig.plant(bytes)
       const archive = rig.leader(9)
       for (const work of [() => archive.change(more), () => archive.confirm()]) {
@@ -271,7 +271,7 @@ describe('PartitionArchive', () => {
 
   it('ignores a stale read that raced with its own write', async () => {
     for (let seed = 1; seed <= 30; seed++) {
-      const rig = new Rig(seed, { requestMs: [5, 500] })
+      const rig = new Fixture(seed, { requestMs: [5, 500] })
       const archive = rig.leader(3)
       if (seed % 2 === 0) await rig.add(archive)
       const seen: number[] = []
@@ -287,7 +287,7 @@ describe('PartitionArchive', () => {
   })
 
   it('fails after too many conflicts', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     await rig.add(archive)
     for (let i = 0; i < 8; i++)
@@ -300,7 +300,7 @@ describe('PartitionArchive', () => {
 
 describe('PartitionArchive with a long history', () => {
   it('spills entries into pages and reads them back', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     for (let i = 0; i < 9; i++) await rig.add(archive, 300)
     const { pages, entries } = rig.stored()
@@ -320,7 +320,7 @@ describe('PartitionArchive with a long history', () => {
   })
 
   it('stores a page before referencing it', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     await rig.add(archive, 900)
     for (const fault of ['before', 'lost', 'mute'] as const) {
@@ -334,7 +334,7 @@ describe('PartitionArchive with a long history', () => {
   })
 
   it('never references a corrupt page', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     await rig.add(archive, 900)
     // The page is stored but the head write fails. The page is corrupted before the retry.
@@ -350,7 +350,7 @@ describe('PartitionArchive with a long history', () => {
   })
 
   it('reads a page back if the store did not verify it', async () => {
-    const rig = new Rig(1, { checked: false })
+    const rig = new Fixture(1, { checked: false })
     const archive = rig.leader(3)
     await rig.add(archive, 900)
     rig.bucket.faults.failNth('get', 1, 'flip', '/page/')
@@ -369,7 +369,7 @@ describe('PartitionArchive with a long history', () => {
   })
 
   it('continues if the pages to join are missing', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(1)
     const pages = Array.from({ length: 1_001 }, (_, i) => {
       return encodePage(crypto, [entryAt(i * 10, 10)]).ref
@@ -380,7 +380,7 @@ describe('PartitionArchive with a long history', () => {
   })
 
   it('trims expired pages one by one', async () => {
-    const rig = new Rig()
+    const rig = new Fixture()
     const archive = rig.leader(3)
     for (let i = 0; i < 4; i++) await rig.add(archive, 700)
     const first = must(rig.stored().pages[0], 'a page')

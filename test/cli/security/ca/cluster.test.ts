@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { Stage } from '../stage.ts'
-import { APP, BROKERS, GATEWAY, PATIENT, Site } from './site.ts'
+import { SecureFixture } from '../stage.ts'
+import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from './site.ts'
 
 test('both CAs are replaced under two producers and a link, and the old ones end', async () => {
-  const [site, target] = [new Site(), new Stage()]
+  const [site, target] = [new CaFixture(), new SecureFixture()]
   onTestFinished(() => target.close().finally(() => site.close()), 60_000)
   const { stage } = site
   await site.start()

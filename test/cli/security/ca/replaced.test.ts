@@ -1,10 +1,10 @@
 // A certificate outlives its file, so `secure revoke` must find the ones that were replaced.
 import { cpSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { Stage } from '../stage.ts'
+import { SecureFixture } from '../stage.ts'
 
 test('the revocation of a client ends its certificates from before a renewal or a new CA', async () => {
-  const stage = new Stage()
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   const secure = (line: string): string => `secure ${line} --dir ~/secure`
   const revoke = (line: string): string =>

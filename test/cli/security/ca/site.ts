@@ -12,7 +12,7 @@ import { startBroker } from '../../../../src/main.ts'
 import { createClock } from '../../../../src/platform/clock.ts'
 import { reloadingFetch } from '../../../../src/platform/http/reloading-fetch.ts'
 import { freeBasePort } from '../ports.ts'
-import { Stage } from '../stage.ts'
+import { SecureFixture } from '../stage.ts'
 
 export const PATIENT = { timeout: 60_000, interval: 200 }
 export const BROKERS = ['broker-1', 'broker-2', 'broker-3']
@@ -25,8 +25,8 @@ const PARTITIONS = 3
 const WAIT_MS_MAX = 10_000
 const ignore = (): void => undefined
 
-export class Site {
-  readonly stage = new Stage()
+export class CaFixture {
+  readonly stage = new SecureFixture()
   readonly #cleanups: (() => unknown)[] = []
   readonly #acknowledged = { kafka: 0, http: 0 }
   readonly #faults: unknown[] = []

@@ -7,11 +7,11 @@ import { replaceFile } from '../../../../src/manage/secure/private-files.ts'
 import { OperatingError } from '../../../../src/base/errors.ts'
 import { javaProperties } from '../../../../src/security/client-settings.ts'
 import { issue } from '../../../security/tls/support.ts'
-import { Stage } from '../stage.ts'
+import { SecureFixture } from '../stage.ts'
 
 vi.mock('../../../../src/manage/secure/private-files.ts', { spy: true })
 vi.setConfig({ testTimeout: 120_000 })
-let stage: Stage
+let stage: SecureFixture
 const line = (step: string): string => `secure replace-ca ${step} --dir ~/secure --offline`
 const read = (name: string): string => stage.read(`secure/${name}`)
 const names = (pattern: string): string[] => globSync(pattern, { cwd: stage.path('secure') }).sort()
@@ -19,7 +19,7 @@ const snapshot = (): string[] => names('**/*.{crt,key,pem,json,properties}').map
 const blocks = (name: string): string[] => read(name).split(/(?=-----BEGIN)/)
 
 beforeEach(async () => {
-  stage = new Stage()
+  stage = new SecureFixture()
   await stage.init()
   await stage.ok('secure client app --dir ~/secure')
   await stage.ok('secure gateway gate ::1 --dir ~/secure')

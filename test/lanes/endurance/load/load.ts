@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isRetriable } from '../../../../src/client/error.ts'
 import { untilNone } from '../../../support/wait.ts'
-import type { Site } from '../site.ts'
+import type { Fixture } from '../site.ts'
 import { Jobs, Tally } from './tally.ts'
 
 /** How long readers may take to catch up. It is well below the retention. */
@@ -11,7 +11,7 @@ const CATCH_UP_MS = 240_000
 
 /** The load of one run. */
 export class Load {
-  readonly site: Site
+  readonly site: Fixture
   readonly tally: Tally = new Tally()
   readonly jobs: Jobs = new Jobs()
   /** Operations that the tally does not number, by name. */
@@ -23,7 +23,7 @@ export class Load {
   readonly #end = new AbortController()
   #latenciesMs: Record<string, number[]> = {}
 
-  constructor(site: Site) {
+  constructor(site: Fixture) {
     this.site = site
   }
 

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { MiB } from '../../../../src/base/units.ts'
 import { cpuSeconds, residentMib } from '../../../bench/process.ts'
 import { SURVIVORS } from '../faults.ts'
-import { EAST, WEST, type Site } from '../site.ts'
+import { EAST, WEST, type Fixture } from '../site.ts'
 
 /** The audit files take longer than a run to fill their smallest retention, so that judges them. */
 export const AUDIT = 'Audit files, MiB'
@@ -32,7 +32,7 @@ async function usageOf(
 }
 
 /** Returns the function that measures. CPU is the mean since its last call. */
-export function gaugesOf(site: Site): () => Promise<Gauges> {
+export function gaugesOf(site: Fixture): () => Promise<Gauges> {
   const used = new Map<number, { cpuMs: number; atMs: number }>()
   return async () => {
     const gauges: Gauges = {}

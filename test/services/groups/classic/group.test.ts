@@ -2,13 +2,13 @@
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../../src/services/groups/core/classic/group.ts'
-import { bytes, protocols, World } from './harness.ts'
+import { bytes, protocols, Fixture } from './harness.ts'
 
 const E = ErrorCode
 
 describe('ClassicGroup.join()', () => {
   test('gives a dynamic member an id and asks it to come back with it, from version 4 [G1]', () => {
-    const world = new World()
+    const world = new Fixture()
     const reply = world.joined(world.join({ memberIdRequired: true }))
     expect(reply).toMatchObject({ code: E.MEMBER_ID_REQUIRED, memberId: 'm1', generation: -1 })
     expect(world.group.state).toBe('Empty')
@@ -18,14 +18,14 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('lets a version 3 member join directly [G1]', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join()
     world.pass(0)
     expect(world.joined(ticket)).toMatchObject({ code: 0, memberId: 'm1', leader: 'm1' })
   })
 
   test('expires an issued id that does not join within the session timeout [G1]', () => {
-    const world = new World()
+    const world = new Fixture()
     world.join({ memberIdRequired: true })
     expect(world.group.isVacant).toBe(false)
     world.pass(10_000)
@@ -35,7 +35,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('delays a rebalance for a pending member [G4]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a] = world.stable(1)
     world.join({ memberIdRequired: true })
     const rejoin = world.join({ memberId: a })
@@ -45,7 +45,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('waits the initial delay, extended by new members up to the rebalance timeout [G3]', () => {
-    const world = new World({ initialDelayMs: 3000 })
+    const world = new Fixture({ initialDelayMs: 3000 })
     const first = world.join({ rebalanceTimeoutMs: 7000 })
     world.pass(2000)
     const second = world.join({ rebalanceTimeoutMs: 7000 })
@@ -62,7 +62,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('ends the initial delay if no new member joined [G3]', () => {
-    const world = new World({ initialDelayMs: 3000 })
+    const world = new Fixture({ initialDelayMs: 3000 })
     const ticket = world.join()
     world.pass(2999)
     expect(world.joins.has(ticket)).toBe(false)
@@ -71,7 +71,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('ends a rebalance when all known members rejoined [G4]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     const newcomer = world.join()
     expect(world.group.state).toBe('PreparingRebalance')
@@ -83,7 +83,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('drops a dynamic member that does not rejoin in time, though it is alive [G4]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     const rejoin = world.join({ memberId: a })
     for (let i = 0; i < 12; i++) {
@@ -95,7 +95,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('keeps a silent static member until its session ends [G4]', () => {
-    const world = new World()
+    const world = new Fixture()
     const first = world.join({ instanceId: 'i1', rebalanceTimeoutMs: 3000 })
     const second = world.join({ rebalanceTimeoutMs: 3000 })
     world.pass(0)
@@ -122,7 +122,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('sends the member list only to the leader [G5]', () => {
-    const world = new World()
+    const world = new Fixture()
     const tickets = [world.join(), world.join(), world.join()]
     world.pass(0)
     const replies = tickets.map((ticket) => world.joined(ticket))
@@ -137,7 +137,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('chooses by votes among the protocols that all support [G5]', () => {
-    const world = new World()
+    const world = new Fixture()
     const tickets = [
       world.join({ protocols: protocols('sticky', 'range', 'robin') }),
       world.join({ protocols: protocols('range', 'robin') }),
@@ -149,8 +149,8 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('refuses a member without a common protocol, another type, or nothing at all [G6]', () => {
-    const world = new World()
-    const code = (options: Parameters<World['join']>[0]): number =>
+    const world = new Fixture()
+    const code = (options: Parameters<Fixture['join']>[0]): number =>
       world.joined(world.join(options)).code
     expect(code({ protocols: [] })).toBe(E.INCONSISTENT_GROUP_PROTOCOL)
     expect(code({ protocolType: '' })).toBe(E.INCONSISTENT_GROUP_PROTOCOL)
@@ -162,7 +162,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('rebalances whenever the leader rejoins a stable group [G7]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [leader, follower] = world.stable(2)
     world.join({ memberId: leader })
     expect(world.group.state).toBe('PreparingRebalance')
@@ -170,7 +170,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('gives a follower that changed nothing the current generation [G7]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [leader, follower] = world.stable(2)
     const reply = world.joined(world.join({ memberId: follower }))
     expect(reply).toMatchObject({ code: 0, generation: 1, leader, members: [] })
@@ -180,7 +180,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('repeats a lost answer while the generation is completing [G8]', () => {
-    const world = new World()
+    const world = new Fixture()
     const first = world.join()
     world.pass(0)
     const reply = world.joined(first)
@@ -190,7 +190,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('rejects new members of a full group but not existing ones [G14]', () => {
-    const world = new World({ membersMax: 2 })
+    const world = new Fixture({ membersMax: 2 })
     const [leader, follower] = world.stable(2)
     const late = world.joined(world.join())
     expect(late).toMatchObject({ code: E.GROUP_MAX_SIZE_REACHED, memberId: '' })
@@ -201,14 +201,14 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('limits the number of pending member ids', () => {
-    const world = new World({ pendingJoinsMax: 1 })
+    const world = new Fixture({ pendingJoinsMax: 1 })
     world.join({ memberIdRequired: true })
     const second = world.joined(world.join({ memberIdRequired: true }))
     expect(second.code).toBe(E.COORDINATOR_NOT_AVAILABLE)
   })
 
   test('answers a join that a later one of the same member displaces', () => {
-    const world = new World()
+    const world = new Fixture()
     const [leader] = world.stable(2)
     const first = world.join({ memberId: leader })
     const second = world.join({ memberId: leader })
@@ -217,7 +217,7 @@ describe('ClassicGroup.join()', () => {
   })
 
   test('removes a new member that waited too long for its first answer', () => {
-    const world = new World({ newMemberJoinTimeoutMs: 20_000 })
+    const world = new Fixture({ newMemberJoinTimeoutMs: 20_000 })
     const ids = world.stable(1, { rebalanceTimeoutMs: 60_000 })
     const newcomer = world.join()
     for (let i = 0; i < 4; i++) {
@@ -230,7 +230,7 @@ describe('ClassicGroup.join()', () => {
 
 describe('ClassicGroup.join() of static members', () => {
   const start = (canSkipAssignment: boolean) => {
-    const world = new World()
+    const world = new Fixture()
     const a = world.join({ instanceId: 'a', canSkipAssignment })
     const b = world.join({ instanceId: 'b', canSkipAssignment })
     world.pass(0)
@@ -296,7 +296,7 @@ describe('ClassicGroup.join() of static members', () => {
   })
 
   test('rebalances if the restarted member changes the chosen protocol [G12]', () => {
-    const world = new World()
+    const world = new Fixture()
     const a = world.join({ instanceId: 'a', protocols: protocols('range', 'robin') })
     const b = world.join({ protocols: protocols('range', 'robin') })
     world.pass(0)
@@ -315,7 +315,7 @@ describe('ClassicGroup.join() of static members', () => {
   })
 
   test('begins again when a static member restarts while the leader assigns [G12]', () => {
-    const world = new World()
+    const world = new Fixture()
     const a = world.join({ instanceId: 'a' })
     const b = world.join({ instanceId: 'b' })
     world.pass(0)
@@ -328,7 +328,7 @@ describe('ClassicGroup.join() of static members', () => {
   })
 
   test('replaces a static member of a full group [G14]', () => {
-    const world = new World({ membersMax: 1 })
+    const world = new Fixture({ membersMax: 1 })
     const first = world.join({ instanceId: 'a' })
     world.pass(0)
     world.sync(world.joined(first).memberId, 1)
@@ -339,7 +339,7 @@ describe('ClassicGroup.join() of static members', () => {
 
 describe('ClassicGroup.sync()', () => {
   test('hands out the leader’s assignment once it is durable [G9]', () => {
-    const world = new World()
+    const world = new Fixture()
     const tickets = [world.join(), world.join(), world.join()]
     world.pass(0)
     const [a = '', b = '', c = ''] = tickets.map((ticket) => world.joined(ticket).memberId)
@@ -357,7 +357,7 @@ describe('ClassicGroup.sync()', () => {
   })
 
   test('keeps the first assignment when a leader asks twice [G9]', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join()
     world.pass(0)
     const id = world.joined(ticket).memberId
@@ -371,7 +371,7 @@ describe('ClassicGroup.sync()', () => {
   })
 
   test('drops an assignment if a rebalance starts before it is durable', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join()
     world.pass(0)
     const id = world.joined(ticket).memberId
@@ -384,7 +384,7 @@ describe('ClassicGroup.sync()', () => {
   })
 
   test('rejects a wrong generation, member or protocol, and an unfinished join [G9]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     const code = (ticket: number): number => world.synced(ticket).code
     expect(code(world.sync(b as string, 0))).toBe(E.ILLEGAL_GENERATION)
@@ -399,7 +399,7 @@ describe('ClassicGroup.sync()', () => {
   })
 
   test('expels members that joined but never synchronised [G11]', () => {
-    const world = new World()
+    const world = new Fixture()
     const tickets = [
       world.join({ rebalanceTimeoutMs: 15_000 }),
       world.join({ rebalanceTimeoutMs: 15_000 }),
@@ -419,7 +419,7 @@ describe('ClassicGroup.sync()', () => {
   })
 
   test('fails pending syncs and rebalances if the log rejects the assignment', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join()
     world.pass(0)
     const id = world.joined(ticket).memberId
@@ -434,7 +434,7 @@ describe('ClassicGroup.sync()', () => {
 
 describe('ClassicGroup.heartbeat()', () => {
   test('renews the session in every state with members [G10]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     for (let i = 0; i < 5; i++) {
       world.pass(9000)
@@ -449,7 +449,7 @@ describe('ClassicGroup.heartbeat()', () => {
   })
 
   test('is rejected for unknown members, old generations and an empty group [G10]', () => {
-    const world = new World()
+    const world = new Fixture()
     expect(world.heartbeat('m1', 0)).toBe(E.UNKNOWN_MEMBER_ID)
     const [a] = world.stable(1)
     expect(world.heartbeat(a as string, 2)).toBe(E.ILLEGAL_GENERATION)
@@ -457,14 +457,14 @@ describe('ClassicGroup.heartbeat()', () => {
   })
 
   test('renews the session during CompletingRebalance [G10]', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join()
     world.pass(0)
     expect(world.heartbeat(world.joined(ticket).memberId, 1)).toBe(0)
   })
 
   test('removes a silent member and rebalances the others', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     world.pass(6000)
     world.heartbeat(a as string, 1)
@@ -474,7 +474,7 @@ describe('ClassicGroup.heartbeat()', () => {
   })
 
   test('expires no member after a coordinator stall', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a] = world.stable(1)
     world.nowMs += 60_000
     world.group.extendDeadlines(50_000, world.at)
@@ -485,7 +485,7 @@ describe('ClassicGroup.heartbeat()', () => {
 
 describe('ClassicGroup.leave()', () => {
   test('removes a batch by member id or instance id with a code for each [G13]', () => {
-    const world = new World()
+    const world = new Fixture()
     const tickets = [world.join({ instanceId: 'a' }), world.join({ instanceId: 'b' }), world.join()]
     world.pass(0)
     const [a = '', b = '', c = ''] = tickets.map((ticket) => world.joined(ticket).memberId)
@@ -514,7 +514,7 @@ describe('ClassicGroup.leave()', () => {
   })
 
   test('empties the group when the last member goes, and stores that', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a] = world.stable(1)
     expect(world.leave(a as string)).toEqual([0])
     expect(world.group.state).toBe('Empty')
@@ -528,7 +528,7 @@ describe('ClassicGroup.leave()', () => {
   })
 
   test('completes a rebalance when the last missing member leaves', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     const rejoin = world.join({ memberId: a })
     world.leave(b as string)
@@ -536,7 +536,7 @@ describe('ClassicGroup.leave()', () => {
   })
 
   test('answers the waiting requests of a member that leaves', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     const rejoin = world.join({ memberId: a })
     world.leave(a as string)
@@ -545,7 +545,7 @@ describe('ClassicGroup.leave()', () => {
   })
 
   test('elects a new leader when the leader leaves', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a, b] = world.stable(2)
     world.leave(a as string)
     const reply = world.joined(world.join({ memberId: b }))
@@ -555,18 +555,18 @@ describe('ClassicGroup.leave()', () => {
 })
 
 describe('ClassicGroup.checkCommit()', () => {
-  const commit = (world: World, memberId: string, generation: number): number =>
+  const commit = (world: Fixture, memberId: string, generation: number): number =>
     world.group.checkCommit({ memberId, instanceId: null }, generation, world.at, false)
 
   test('takes a commit without a generation only while the group is empty [O1, O2]', () => {
-    const world = new World()
+    const world = new Fixture()
     expect(commit(world, '', -1)).toBe(0)
     world.stable(1)
     expect(commit(world, '', -1)).toBe(E.UNKNOWN_MEMBER_ID)
   })
 
   test('rejects unknown members and old generations [O2]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a = ''] = world.stable(1)
     expect(commit(world, a, 1)).toBe(0)
     expect(commit(world, a, 0)).toBe(E.ILLEGAL_GENERATION)
@@ -574,7 +574,7 @@ describe('ClassicGroup.checkCommit()', () => {
   })
 
   test('refuses while a generation completes, not while one is prepared [O3]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a = '', b = ''] = world.stable(2)
     world.join({ memberId: a })
     expect(commit(world, b, 1)).toBe(0)
@@ -583,7 +583,7 @@ describe('ClassicGroup.checkCommit()', () => {
   })
 
   test('renews the session of the member that commits [G15]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a = ''] = world.stable(1)
     for (let i = 0; i < 4; i++) {
       world.pass(9000)
@@ -595,11 +595,11 @@ describe('ClassicGroup.checkCommit()', () => {
 
 describe('ClassicGroup.restore()', () => {
   test('restores generation, members and assignments without a rebalance [G20]', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a = '', b = ''] = world.stable(2)
     const stored = world.stores.at(-1)?.group
     if (stored === undefined) throw new Error('nothing was stored')
-    const after = new World()
+    const after = new Fixture()
     after.nowMs = 5
     after.group = ClassicGroup.restore(stored, after.limits, after.at)
     expect(after.group.toStored()).toEqual(stored)
@@ -615,12 +615,12 @@ describe('ClassicGroup.restore()', () => {
   })
 
   test('restores static members [G20]', () => {
-    const world = new World()
+    const world = new Fixture()
     const ticket = world.join({ instanceId: 'a' })
     world.pass(0)
     world.sync(world.joined(ticket).memberId, 1, { instanceId: 'a' })
     const stored = world.group.toStored()
-    const after = new World()
+    const after = new Fixture()
     after.group = ClassicGroup.restore(stored, after.limits, after.at)
     const reply = after.joined(after.join({ instanceId: 'a', freshMemberId: 'new' }))
     expect(reply).toMatchObject({ code: 0, generation: 1, memberId: 'new' })
@@ -629,7 +629,7 @@ describe('ClassicGroup.restore()', () => {
 
 describe('ClassicGroup.end()', () => {
   test('fails all pending requests and rejects new members', () => {
-    const world = new World()
+    const world = new Fixture()
     const [a = ''] = world.stable(2)
     const join = world.join({ memberId: a })
     world.apply(world.group.end(E.NOT_COORDINATOR, world.at))

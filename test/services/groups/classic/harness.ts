@@ -29,7 +29,7 @@ export interface JoinOptions extends Partial<Omit<JoinEvent, 'at' | 'ticket' | '
   readonly memberId?: string | undefined
 }
 
-export class World {
+export class Fixture {
   nowMs = 1_000_000
   readonly limits: ClassicLimits
   group: ClassicGroup

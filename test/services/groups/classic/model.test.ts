@@ -10,7 +10,7 @@ import type {
   StoredGroup,
   SyncReply,
 } from '../../../../src/services/groups/core/classic/types.ts'
-import { World } from './harness.ts'
+import { Fixture } from './harness.ts'
 
 const E = ErrorCode
 const PARTITIONS = 6
@@ -41,7 +41,7 @@ class Witness {
 }
 
 class Client {
-  readonly world: World
+  readonly world: Fixture
   readonly witness: Witness
   readonly instanceId: string | null
   memberId = ''
@@ -52,7 +52,7 @@ class Client {
   readonly #owners: Map<string, string>
 
   constructor(
-    world: World,
+    world: Fixture,
     witness: Witness,
     owners: Map<string, string>,
     instance: string | null,
@@ -147,8 +147,8 @@ class Client {
 
 const withoutTime = (group: StoredGroup): StoredGroup => ({ ...group, stateTimestampMs: 0 })
 
-function run(steps: readonly (readonly [number, number])[], initialDelayMs: number): World {
-  const world = new World({ initialDelayMs })
+function run(steps: readonly (readonly [number, number])[], initialDelayMs: number): Fixture {
+  const world = new Fixture({ initialDelayMs })
   const witness = new Witness()
   const owners = new Map<string, string>()
   const clients = [null, null, null, 's1', null, 's2'].map(
@@ -223,7 +223,7 @@ describe('ClassicGroup under random clients', () => {
 
 describe('ClassicGroup with 1,000 members', () => {
   test('stabilises, follows a departure and lives for five minutes of heartbeats [G21]', () => {
-    const world = new World({ initialDelayMs: 3000 })
+    const world = new Fixture({ initialDelayMs: 3000 })
     const witness = new Witness()
     const owners = new Map<string, string>()
     const clients = Array.from({ length: 1000 }, () => new Client(world, witness, owners, null))

@@ -13,15 +13,15 @@ import type { Heartbeat } from '../../../../src/services/groups/core/streams/req
 import { Broker } from '../fakes.ts'
 import { Thread } from '../streams/thread.ts'
 import { topologyOf } from '../streams/topologies.ts'
-import { Classic, Modern, World } from './world.ts'
+import { Classic, Modern, Fixture } from './world.ts'
 
 const DAY_MS = 86_400_000
 /** A string of 11,000 invalid bytes, as the broker decodes it. It no longer fits its field. */
 const SWOLLEN = '\uFFFD'.repeat(11_000)
 
 /** Each record is a batch, so that the log can end after any of them. */
-async function start(): Promise<World> {
-  const world = new World({ batchBytesMax: 1, offsetsRetentionMs: DAY_MS })
+async function start(): Promise<Fixture> {
+  const world = new Fixture({ batchBytesMax: 1, offsetsRetentionMs: DAY_MS })
   world.modern.types.streams = { restore: (host, at) => new StreamsGroup(host, 100, at) }
   world.modern.values = { ...world.modern.values, streamsInitialDelayMs: 0 }
   world.modern.setTopic('a', 2)
@@ -31,7 +31,7 @@ async function start(): Promise<World> {
 
 /** Sends the join of member `m` to a group of either type, or a changed request. */
 function send(
-  world: World,
+  world: Fixture,
   type: string,
   changes: Partial<Heartbeat & Pick<Join, 'subscribedTopicNames'>> = {},
 ) {
@@ -48,7 +48,7 @@ function send(
 }
 
 /** Returns a group whose member `m` has been idle for twice the retention since its commit. */
-async function idle(type: string): Promise<World> {
+async function idle(type: string): Promise<Fixture> {
   const world = await start()
   const { memberEpoch = 0 } = await send(world, type)
   expect(await world.commit('m', memberEpoch, 'a:0')).toBe(0)
@@ -56,7 +56,7 @@ async function idle(type: string): Promise<World> {
   return world
 }
 
-function keepsOffset(world: World): boolean {
+function keepsOffset(world: Fixture): boolean {
   for (const partition of world.coordinator.runtime.states()) partition.expire()
   return world.state().join().includes('"offset":7')
 }

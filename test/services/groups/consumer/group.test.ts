@@ -9,12 +9,12 @@ import { fetchOffsets } from '../../../../src/services/groups/core/offset-servic
 import { decodeRecord } from '../../../../src/services/groups/core/records.ts'
 import { Shard } from '../../../../src/services/groups/core/shard.ts'
 import { LIMITS } from '../fakes.ts'
-import { Classic, Modern, World, type Client } from './world.ts'
+import { Classic, Modern, Fixture, type Client } from './world.ts'
 
 const DAY_MS = 86_400_000
 
-async function start(...args: ConstructorParameters<typeof World>): Promise<World> {
-  const world = new World(...args)
+async function start(...args: ConstructorParameters<typeof Fixture>): Promise<Fixture> {
+  const world = new Fixture(...args)
   world.modern.setTopic('a', 4)
   world.modern.setTopic('b', 2)
   await world.reload()
@@ -22,7 +22,7 @@ async function start(...args: ConstructorParameters<typeof World>): Promise<Worl
 }
 
 /** Lets each idle client give up partitions and send one request, several times. */
-async function rounds(world: World, clients: readonly Client[], count = 4): Promise<void> {
+async function rounds(world: Fixture, clients: readonly Client[], count = 4): Promise<void> {
   for (let round = 0; round < count; round++) {
     const steps = clients.map((client) => {
       client.revoke()
@@ -38,7 +38,7 @@ const neverResolve = (step: Promise<unknown> | null): Promise<never> =>
 const shares = (clients: readonly Client[]): number[] => clients.map(({ held }) => held.places.size)
 
 /** A group whose first member owns topic `a` and has been told to give up half of it. */
-async function revoking(): Promise<{ world: World; first: Modern; second: Modern }> {
+async function revoking(): Promise<{ world: Fixture; first: Modern; second: Modern }> {
   const world = await start()
   const [first, second] = [new Modern(world, 'm1', ['a']), new Modern(world, 'm2', ['a'])]
   for (const client of [first, second, first]) await world.finish(client.step())

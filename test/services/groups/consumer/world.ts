@@ -33,7 +33,7 @@ const byTopic = (places: Iterable<Place>): { topic: string; partitions: number[]
 const placesOf = (topics: readonly { topic: string; partitions: readonly number[] }[]): Place[] =>
   topics.flatMap(({ topic, partitions }) => partitions.map((index) => `${topic}:${index}`))
 
-export class World {
+export class Fixture {
   readonly clock = new ManualClock()
   readonly log = new MemoryLog()
   readonly modern = new FakeModern()
@@ -139,10 +139,10 @@ const NO_CHANGE: Heartbeat = {
 /** The partitions that a client processes. */
 export class Holder {
   readonly places = new Set<Place>()
-  readonly #world: World
+  readonly #world: Fixture
   readonly #client: Client
 
-  constructor(world: World, client: Client) {
+  constructor(world: Fixture, client: Client) {
     this.#world = world
     this.#client = client
   }
@@ -178,12 +178,12 @@ export class Modern {
   isFull = true
   assigned: Place[] = []
   #hasRevoked = false
-  readonly #world: World
+  readonly #world: Fixture
   readonly id: string
   topics: string[]
   readonly instanceId: string | null
 
-  constructor(world: World, id: string, topics: string[], instanceId: string | null = null) {
+  constructor(world: Fixture, id: string, topics: string[], instanceId: string | null = null) {
     this.#world = world
     this.id = id
     this.topics = topics
@@ -272,11 +272,11 @@ export class Classic {
   userData: Uint8Array | null = null
   #joined: JoinReply | null = null
   #topicsVersion = 0
-  readonly #world: World
+  readonly #world: Fixture
   topics: string[]
   readonly instanceId: string | null
 
-  constructor(world: World, topics: string[], instanceId: string | null = null) {
+  constructor(world: Fixture, topics: string[], instanceId: string | null = null) {
     this.#world = world
     this.topics = topics
     this.instanceId = instanceId

@@ -16,7 +16,7 @@ const SEEDS = Number(process.env['MODEL_SEEDS'] ?? 12)
 const STEPS = 400
 const INPUTS = ['lines', 'words']
 
-class World {
+class Fixture {
   readonly shared = { clock: new ManualClock(), log: new MemoryLog(), modern: new FakeModern() }
   readonly prng: Prng
   threads: Thread[] = []
@@ -143,7 +143,7 @@ class World {
 test.each(Array.from({ length: SEEDS }, (_, seed) => seed + 1))(
   'No task has two owners or two copies in a process, and the group converges: seed %i',
   async (seed) => {
-    const world = new World(seed)
+    const world = new Fixture(seed)
     await world.reload()
     for (let number = 0; number < STEPS; number++) {
       await world.step(number)
@@ -162,7 +162,7 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed + 1))(
 
 // Kafka 4.3.1's GroupCoordinatorRecordSerde reads these records and writes the same bytes again.
 test("A group's records keep Kafka's format", async () => {
-  const world = new World(1)
+  const world = new Fixture(1)
   for (const topic of [...INPUTS, 'counts']) world.shared.modern.setTopic(topic, 2)
   const delays = { streamsInitialDelayMs: 0, streamsAssignmentIntervalMs: 0 }
   world.shared.modern.values = {

@@ -1,10 +1,10 @@
 // Deno and Bun each serve a link and run one, over TLS.
 import { onTestFinished, test, vi } from 'vitest'
-import { Stage } from '../../../cli/security/stage.ts'
+import { SecureFixture } from '../../../cli/security/stage.ts'
 import { holds, launch } from './sites.ts'
 
-async function on(runtime: string): Promise<Stage> {
-  const stage = new Stage()
+async function on(runtime: string): Promise<SecureFixture> {
+  const stage = new SecureFixture()
   onTestFinished(() => stage.close())
   await stage.init()
   // Deno cannot verify client certificates.
@@ -15,7 +15,8 @@ async function on(runtime: string): Promise<Stage> {
   return stage
 }
 
-const from = (stage: Stage): string => `--from-profile ${stage.path('secure/admin/profile.yaml')}`
+const from = (stage: SecureFixture): string =>
+  `--from-profile ${stage.path('secure/admin/profile.yaml')}`
 
 test('Writes move from Deno to Bun and back', { timeout: 240_000 }, async () => {
   const [deno, bun] = [await on('deno'), await on('bun')]

@@ -7,7 +7,7 @@ import { processor } from '../../../../src/process/process.ts'
 import { runCli } from '../../../cli/harness.ts'
 import { testFolder } from '../../../support/scratch.ts'
 import { register, send } from '../../schemas/payloads/support.ts'
-import { PATIENT, site, type Site } from './sites.ts'
+import { PATIENT, site, type Fixture } from './sites.ts'
 
 vi.setConfig({ testTimeout: 180_000 })
 
@@ -16,11 +16,11 @@ const TIERED = '--config remote.storage.enable=true --config tier.upload.max.lag
 const SQL = `SELECT quantity, kafka_error LIKE '%${SYNCED}%' FROM sales ORDER BY kafka_offset`
 
 const httpOf =
-  ({ url }: Site) =>
+  ({ url }: Fixture) =>
   (path: string, init?: RequestInit) =>
     fetch(url + path, init)
 
-async function sell(at: Site, name: string, amount: number): Promise<void> {
+async function sell(at: Fixture, name: string, amount: number): Promise<void> {
   const fields = [{ name, type: 'long' }]
   await register(httpOf(at), 'sales-value', { type: 'record', name: 'R', fields })
   const record = { value: { [name]: amount } }

@@ -6,21 +6,26 @@ import type { Io } from '../../../../src/cli/io.ts'
 import { services } from '../../../../src/cli/wiring.ts'
 import { requestLink } from '../../../../src/services/links/commands/requests.ts'
 import { runCli } from '../../../cli/harness.ts'
-import { Stage } from '../../../cli/security/stage.ts'
+import { SecureFixture } from '../../../cli/security/stage.ts'
 import { PATIENT, holds, launch } from './sites.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
 const PASSWORD = 'planted-password-of-the-link'
 const SESSION_MS = 2000
-const [east, west] = [new Stage(), new Stage()]
+const [east, west] = [new SecureFixture(), new SecureFixture()]
 const TRUST = `--from-tls-ca ${east.path('secure/ca.crt')}`
 const LOGIN = `${TRUST} --from-user mirror --from-password-file ${east.path('password')}`
 let from = ''
 let stopWest = (): Promise<unknown> => Promise.resolve()
 
 const as = (user: string): string => `--user ${user} --password-file ~/password`
-const allow = (at: Stage, user: string, operations: string, resource: string): Promise<string> =>
+const allow = (
+  at: SecureFixture,
+  user: string,
+  operations: string,
+  resource: string,
+): Promise<string> =>
   at.ok(
     `acl create --allow-principal ${user} ` +
       `${operations.replaceAll(/\w+/g, '--operation $&')} ${resource}`,

@@ -4,7 +4,7 @@ import { expect, onTestFinished } from 'vitest'
 import { startChild } from '../../../../src/cli/cores/child.ts'
 import { startBroker, type RunningBroker } from '../../../../src/main.ts'
 import { runCli, type Outcome, type RunOptions } from '../../../cli/harness.ts'
-import type { Stage } from '../../../cli/security/stage.ts'
+import type { SecureFixture } from '../../../cli/security/stage.ts'
 import { newFolder, removeFolder } from '../../../support/folders.ts'
 
 /** The options of a wait for a link. */
@@ -18,7 +18,7 @@ export interface Terminal {
 }
 
 /** A cluster of one broker. */
-export interface Site extends Terminal {
+export interface Fixture extends Terminal {
   readonly address: string
   readonly url: string
   stop(): Promise<void>
@@ -40,7 +40,7 @@ function terminalOf(address: string): Terminal {
 }
 
 /** Starts a cluster for the current test. */
-export async function site(more: { readonly store?: string } = {}): Promise<Site> {
+export async function site(more: { readonly store?: string } = {}): Promise<Fixture> {
   const dataDir = newFolder('site')
   const settings = { 'journal.file.bytes': String(2 ** 22), 'disk.reserve.bytes': '0' }
   const start = (kafka = ANY_PORT, http = ANY_PORT): Promise<RunningBroker> =>
@@ -67,7 +67,7 @@ export const holds = (at: Terminal, topic: string, lines: string): Promise<void>
   expect.poll(async () => (await at.run(`consume ${topic} --until-end`)).out, PATIENT).toBe(lines)
 
 /** Returns two clusters. The link `dr` of the second has copied the topic `orders`. */
-export async function linked(): Promise<readonly [Site, Site]> {
+export async function linked(): Promise<readonly [Fixture, Fixture]> {
   const [east, west] = [await site(), await site()]
   await east.ok('topic create orders --partitions 1')
   await east.ok('produce orders', { input: ['a\n'] })
@@ -77,7 +77,7 @@ export async function linked(): Promise<readonly [Site, Site]> {
 }
 
 /** Starts a stage's broker as a process, which logs to the file `log`. Returns its stop. */
-export async function launch(stage: Stage): Promise<() => Promise<void>> {
+export async function launch(stage: SecureFixture): Promise<() => Promise<void>> {
   const config = stage.path('secure/broker-1/stratalog.yaml')
   const args = ['start', '--supervised', '--config', config, '--data-dir', stage.path('data')]
   const child = startChild(args, openSync(stage.path('log'), 'a'))

@@ -1,7 +1,7 @@
 // JSON in and out over HTTP and in the client, on every kind of gateway.
 import { expect, test } from 'vitest'
 import { connect } from '../../../../src/client/client.ts'
-import { ORDERS, Stage, collect } from '../../../edge/cluster/stage.ts'
+import { ORDERS, HttpFixture, collect } from '../../../edge/cluster/stage.ts'
 import { VALIDATED, order, register, send, textOf } from './support.ts'
 
 const RECORDS = `${ORDERS}/records?partition=1`
@@ -10,7 +10,7 @@ const LINES = { headers: { 'content-type': 'application/x-ndjson' } }
 const BIG = '{"id":9007199254740993}'
 
 test('JSON is encoded with the schema, and comes back exactly', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const id = await register(stage.builtIn(1), 'orders-value', order())
     const gateways = [stage.builtIn(1), stage.standalone(), stage.standalone({ isolated: true })]
     for (const [offset, http] of gateways.entries()) {
@@ -57,7 +57,7 @@ test('JSON is encoded with the schema, and comes back exactly', () =>
   }))
 
 test('a validated topic encodes without being asked, with a version that is a moment old', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const http = stage.builtIn(2)
     expect(await send(http, `${RECORDS}&schema=latest`, { value: 1 })).toMatchObject({
       detail: "The subject 'orders-value' has no schema: register one first.",
@@ -80,7 +80,7 @@ test('a validated topic encodes without being asked, with a version that is a mo
   }, VALIDATED))
 
 test('the client encodes keys and Protobuf messages, with bigints', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     await register(stage.builtIn(1), 'orders-key', 'string')
     await register(
       stage.builtIn(1),
@@ -101,7 +101,7 @@ test('the client encodes keys and Protobuf messages, with bigints', () =>
   }))
 
 test('a read keeps what it cannot decode, and pages through what expands', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const http = stage.builtIn(2)
     const symbol = 'S'.repeat(500)
     await register(http, 'orders-value', { type: 'enum', name: 'E', symbols: [symbol] })
@@ -125,7 +125,7 @@ test('a read keeps what it cannot decode, and pages through what expands', () =>
   }))
 
 test('a confirmed version is the latest at once, on every broker and gateway', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage) => {
       const gateways = [stage.builtIn(1), stage.builtIn(2), stage.standalone()]
       await send(stage.builtIn(1), '/config', { compatibility: 'NONE' }, { method: 'PUT' })

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { uuidBytes } from '../../../../src/base/bytes.ts'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { Api } from '../../../broker/requests.ts'
-import { ORDERS, Stage } from '../../../edge/cluster/stage.ts'
+import { ORDERS, HttpFixture } from '../../../edge/cluster/stage.ts'
 import { jsonOf } from '../../../edge/support.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { put, TABLE } from '../../tables/broker/support.ts'
@@ -34,7 +34,7 @@ async function configure(
 }
 
 test('a Kafka producer gets INVALID_RECORD with the index, and nothing is appended', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     const nulls = { name: 'gaps', type: { type: 'array', items: 'null' } }
     const id = await register(http, 'orders-value', order(nulls))
@@ -86,7 +86,7 @@ test('a Kafka producer gets INVALID_RECORD with the index, and nothing is append
   }, VALIDATED))
 
 test('the rules follow the settings and the subjects', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(3)
     const codeOf = async (...items: Parameters<typeof batchOf>[0]): Promise<number> =>
       (await produce(cluster, batchOf(items))).errorCode
@@ -114,7 +114,7 @@ test('the rules follow the settings and the subjects', () =>
   }))
 
 test('the setting counts in any spelling', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage, cluster) => {
       const code = ErrorCode.INVALID_RECORD
       expect(await produce(cluster, batchOf([utf8('text')]))).toMatchObject({ errorCode: code })
@@ -125,7 +125,7 @@ test('the setting counts in any spelling', () =>
   ))
 
 test('a GUID stays valid when its schema returns under another id', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     const { id, guid } = await send(http, '/subjects/orders-value/versions', {
       schema: JSON.stringify(order()),
@@ -143,7 +143,7 @@ test('a GUID stays valid when its schema returns under another id', () =>
   }, VALIDATED))
 
 test('brokers forget the ids of a registry whose topic was deleted', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(2)
     const id = await register(http, 'orders-value', 'int')
     expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({ errorCode: 0 })
@@ -159,7 +159,7 @@ test('brokers forget the ids of a registry whose topic was deleted', () =>
   }, VALIDATED))
 
 test('known schemas outlast the registry, and unknown ones wait for it', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     const first = await register(http, 'orders-value', order())
     const second = await register(
@@ -189,7 +189,7 @@ test('known schemas outlast the registry, and unknown ones wait for it', () =>
   }, VALIDATED))
 
 test('an HTTP request gets 422 with the field, and none of its records is appended', () =>
-  Stage.run(async (stage) => {
+  HttpFixture.run(async (stage) => {
     const id = await register(stage.builtIn(1), 'orders-value', order())
     for (const http of [
       stage.builtIn(2),
@@ -218,7 +218,7 @@ test('an HTTP request gets 422 with the field, and none of its records is append
   }, VALIDATED))
 
 test('a table validates plain JSON against its latest schema', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const http = stage.builtIn(1)
     await register(http, 'users-value', { required: ['name'] }, 'JSON')
     const configs = {
@@ -241,7 +241,7 @@ test('a table validates plain JSON against its latest schema', () =>
   }))
 
 test('a broker that learns of a table through a write validates that write', () =>
-  Stage.run(async (stage, cluster) => {
+  HttpFixture.run(async (stage, cluster) => {
     const overview = await stage.builtIn(1)('/v1/admin/cluster')
     const { controller } = await jsonOf<{ controller: number }>(overview)
     const behind = (controller % 3) + 1
@@ -262,7 +262,7 @@ test('a broker that learns of a table through a write validates that write', () 
   }))
 
 test('the intake takes no unchecked records, and its older ones are validated', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage, cluster) => {
       const table = {
         'cleanup.policy': 'compact',

@@ -4,7 +4,7 @@ import {
   encodeRecord,
   type Encoded,
 } from '../../../../src/services/schemas/core/registry/records.ts'
-import { ORDERS, Stage } from '../../../edge/cluster/stage.ts'
+import { ORDERS, HttpFixture } from '../../../edge/cluster/stage.ts'
 import { VALIDATED, register, send, textOf } from '../payloads/support.ts'
 import { avro, compacted, openRegistry, purge } from './support.ts'
 
@@ -103,7 +103,7 @@ test('a subject has the settings of its context, and then the global ones', asyn
 })
 
 test('validation and conversions use the context of the topic', () =>
-  Stage.run(
+  HttpFixture.run(
     async (stage, cluster) => {
       const http = stage.standalone()
       await register(http, 'orders-value', record('cents'))

@@ -3,11 +3,11 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Api } from '../../../broker/authorization/secured.ts'
-import { Lab } from '../../../broker/harness.ts'
+import { BrokerFixture } from '../../../broker/harness.ts'
 import { until } from '../../../support/wait.ts'
 
 test('a scrub finds a changed term in the file of an index, and rebuilds it', async () => {
-  const lab = await Lab.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
+  const lab = await BrokerFixture.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
   const urlOf = (path: string) => `http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts${path}`
   const send = (path: string, body: unknown): Promise<Response> => {
     const headers = { 'content-type': 'application/json' }

@@ -1,7 +1,7 @@
 // Changes of a table that its replicas cannot honour are refused when they are made.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
-import { Stage } from '../../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../../edge/cluster/stage.ts'
 import { JSON_BODY, jsonOf } from '../../../edge/support.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { alter } from '../../../simulator/directed/support.ts'
@@ -13,7 +13,7 @@ test.each([
   ['500', 400],
   ['-2', 200],
 ])('a tiered topic with local.retention.ms=%s gets a %i as a table', (retentionMs, status) =>
-  Stage.run(async (stage, c) => {
+  HttpFixture.run(async (stage, c) => {
     const configs = { ...TIERED, 'local.retention.ms': retentionMs }
     const topic = await c.client.createTopic('old', { partitions: 1, configs })
     for (const key of ['a', 'b', 'c', 'd', 'e']) {
@@ -43,7 +43,7 @@ async function lonelyTable(c: SimCluster): Promise<[SimTable, holder: number, ot
 }
 
 test.each([0, 20_000])('a table stays while a write quorum is cut off for %i ms', (ms) =>
-  Stage.run(async (stage, c) => {
+  HttpFixture.run(async (stage, c) => {
     const [table, holder, other] = await lonelyTable(c)
     const remove = (path: string) => stage.builtIn(other)(path, { method: 'DELETE' })
     c.isolate([holder])
@@ -62,7 +62,7 @@ test.each([0, 20_000])('a table stays while a write quorum is cut off for %i ms'
 )
 
 test('a deletion reports a write quorum that is cut off just then', () =>
-  Stage.run(async (stage, c) => {
+  HttpFixture.run(async (stage, c) => {
     const [, holder, other] = await lonelyTable(c)
     const { controller } = c.machine(other).broker.member
     const { deleteTopics } = controller
@@ -75,7 +75,7 @@ test('a deletion reports a write quorum that is cut off just then', () =>
   }))
 
 test('a table is deleted while a minority is down, and as a topic while a quorum is', () =>
-  Stage.run(async (stage, c) => {
+  HttpFixture.run(async (stage, c) => {
     await SimTable.create(c, { name: 'wide', replicas: 3 })
     const [, holder, other] = await lonelyTable(c)
     const remove = (path: string) => stage.builtIn(other)(path, { method: 'DELETE' })

@@ -13,10 +13,10 @@ import type { Row } from '../../../../src/services/tables/ports/table-index.ts'
 
 const key = Uint8Array.of(1)
 
-class Site {
+class Fixture {
   readonly table: Table
   readonly log: Row[] = []
-  readonly #positions = new Map<Site, number>()
+  readonly #positions = new Map<Fixture, number>()
 
   constructor(letter: string, conflicts: Table['conflicts']) {
     const spec = { conflicts, ttlMs: 0, historyMs: 0, indexes: [], isShared: true }
@@ -63,7 +63,7 @@ class Site {
   }
 
   /** Merges the next row of a source, or the one `at`. Returns false at its end. */
-  read(source: Site, at = this.#positions.get(source) ?? 0): boolean {
+  read(source: Fixture, at = this.#positions.get(source) ?? 0): boolean {
     const row = source.log[at]
     if (row === undefined || source === this) return false
     this.#positions.set(source, at + 1)
@@ -81,8 +81,8 @@ test.for(['siblings', 'last-write-wins'] as const)(
   (mode) => {
     for (let seed = 0; seed < 200; seed++) {
       const prng = new Prng(seed)
-      const sites = Array.from('abc', (letter) => new Site(letter, mode))
-      const any = (): Site => sites[prng.below(sites.length)] as Site
+      const sites = Array.from('abc', (letter) => new Fixture(letter, mode))
+      const any = (): Fixture => sites[prng.below(sites.length)] as Fixture
       const deletes = seed % 2 === 0
       for (let id = 0; id < 8; id++) {
         any().write(prng, id, deletes)

@@ -9,7 +9,7 @@ import type { SimBucket } from '../../../sim/object-store.ts'
 import { alter } from '../../directed/support.ts'
 import { pick, sample } from '../../plan.ts'
 import { report, untilSound } from '../../restore/drill.ts'
-import type { Feature, Topic, World } from '../world.ts'
+import type { Feature, Topic, Fixture } from '../world.ts'
 
 /** Reads a table as an engine does, which finds a file's columns by their ids. */
 async function rowsOf(bucket: SimBucket, topicId: string): Promise<Row[]> {
@@ -28,7 +28,7 @@ async function rowsOf(bucket: SimBucket, topicId: string): Promise<Row[]> {
 }
 
 /** Starts the feature. */
-export async function iceberg(world: World): Promise<Feature> {
+export async function iceberg(world: Fixture): Promise<Feature> {
   const { cluster, prng, site } = world
   const store = peeking(cluster.bucket)
   const topics = sample(prng, world.topics, 2)

@@ -4,7 +4,7 @@ import { pick } from '../../plan.ts'
 import { report, untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Write } from '../book.ts'
-import { GATEWAY, safeMsOf, type Feature, type World } from '../world.ts'
+import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../world.ts'
 
 const NAME = 'inbox'
 /** The topic's limit on a batch. */
@@ -12,7 +12,7 @@ export const BYTES_MAX = 4000
 const FUTURE_MS = 7_200_000
 
 /** Waits until the brokers have drained the intake. Throws if they have rejected a write. */
-export async function drained({ site, cluster }: World): Promise<void> {
+export async function drained({ site, cluster }: Fixture): Promise<void> {
   const { bucket } = cluster
   await untilSound(site, () => Promise.resolve(bucket.keys('intake/').map((key) => `${key} waits`)))
   const rejected = bucket.keys('rejected/').map((key) => `Rejected write: ${key}`)
@@ -20,7 +20,7 @@ export async function drained({ site, cluster }: World): Promise<void> {
 }
 
 /** Starts the feature. */
-export async function intake(world: World): Promise<Feature> {
+export async function intake(world: Fixture): Promise<Feature> {
   const { prng, site } = world
   const isTiered = await world.create(`topics/${NAME}`, { 'max.message.bytes': `${BYTES_MAX}` })
   world.topics.push({ name: NAME, isTiered })

@@ -7,13 +7,13 @@ import { StratalogError, connect } from '../../../../src/client/client.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
 import { Unavailable, call, persist } from '../../restore/site.ts'
-import { GATEWAY, safeMsOf, type Feature, type World } from '../world.ts'
+import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../world.ts'
 import { BYTES_MAX, drained } from './intake.ts'
 
 const HEADERS = { 'content-type': 'application/json' }
 
 /** Starts the feature. */
-export async function keys(world: World): Promise<Feature> {
+export async function keys(world: Fixture): Promise<Feature> {
   const { prng, site, fetch } = world
   const limit = { 'max.message.bytes': `${BYTES_MAX}` }
   const isLatestTiered = await world.create('tables/latest', limit, {

@@ -7,7 +7,7 @@ import { configure } from '../../../services/queues/consumer.ts'
 import { Violation } from '../../../support/violation.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
-import { BROKER, GATEWAY, type Feature, type World } from '../world.ts'
+import { BROKER, GATEWAY, type Feature, type Fixture } from '../world.ts'
 
 const GROUP = 'crew'
 const LEASE_MS = 3000
@@ -28,7 +28,7 @@ const placeOf = ({ partition, offset }: { partition: number; offset: number }): 
   `${partition}/${offset}`
 
 /** Starts the feature. */
-export async function queues(world: World): Promise<Feature> {
+export async function queues(world: Fixture): Promise<Feature> {
   const { cluster, prng, fetch } = world
   const { name: topic } = pick(prng, world.topics)
   const limit = { 'share.delivery.count.limit': String(DELIVERIES_MAX) }

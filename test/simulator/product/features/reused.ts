@@ -8,10 +8,10 @@ import { Pipeline } from '../../restore/pipeline.ts'
 import { Registers, TABLE } from '../../tables/registers.ts'
 import { CONFIGS, disturb } from '../../tables/simulation.ts'
 import { counters, sets, transactions, watcher } from '../../tables/workloads.ts'
-import type { Feature, World } from '../world.ts'
+import type { Feature, Fixture } from '../world.ts'
 
 /** The exactly-once pipeline of the restore drill. */
-export async function pipeline(world: World): Promise<Feature> {
+export async function pipeline(world: Fixture): Promise<Feature> {
   const { site } = world
   const layout = { ...world.plan, brokers: world.replicas }
   const drill = { site, layout, excused: new Set<string>() }
@@ -39,7 +39,7 @@ export async function pipeline(world: World): Promise<Feature> {
 }
 
 /** Linearizable registers, counters, sets and a watch. They end with their first check. */
-export async function tables(world: World): Promise<Feature> {
+export async function tables(world: Fixture): Promise<Feature> {
   const { cluster, prng, plan } = world
   if (plan.strikes === 0) return { check: () => Promise.resolve() }
   const table = await SimTable.create(cluster, { name: TABLE, partitions: 2, configs: CONFIGS })

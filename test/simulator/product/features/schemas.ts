@@ -11,7 +11,7 @@ import { TOOLS } from '../../records.ts'
 import { report } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import { Unavailable, persist, type Http } from '../../restore/site.ts'
-import { BROKER, safeMsOf, type Feature, type World } from '../world.ts'
+import { BROKER, safeMsOf, type Feature, type Fixture } from '../world.ts'
 import {
   FORMATS,
   change,
@@ -34,7 +34,7 @@ const parse = (text: string): unknown =>
   )
 
 /** Starts the feature. */
-export async function schemas(world: World): Promise<Feature> {
+export async function schemas(world: Fixture): Promise<Feature> {
   const { cluster, prng, site } = world
   const format = pick(prng, FORMATS)
   const isTiered = await world.create(`topics/${NAME}`, {

@@ -6,7 +6,7 @@ import { bucketProblems } from '../../restore/checks.ts'
 import { readLogs } from '../../restore/contents.ts'
 import { untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
-import type { Feature, World } from '../world.ts'
+import type { Feature, Fixture } from '../world.ts'
 
 const CHANGES = {
   'compression.type': ['producer', 'gzip', 'zstd', 'uncompressed'],
@@ -18,7 +18,7 @@ const CHANGES = {
 const MODES = { 'storage.mode': ['disk', 'bucket'] }
 
 /** An operator changes settings and moves partitions. All brokers end with the last values. */
-export function settings(world: World): Feature {
+export function settings(world: Fixture): Feature {
   const { cluster, prng, site } = world
   const { client } = cluster
   const wanted = new Map(world.topics.map(({ name }) => [name, new Map<string, string>()]))
@@ -63,7 +63,7 @@ export function settings(world: World): Feature {
 }
 
 /** A gateway without brokers comes to read the same records as the brokers. */
-export function tiering(world: World): Feature {
+export function tiering(world: Fixture): Feature {
   const { cluster, site, packs } = world
   const check = async (): Promise<void> => {
     const names = world.topics.filter(({ isTiered }) => isTiered).map(({ name }) => name)

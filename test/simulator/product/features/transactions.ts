@@ -2,24 +2,24 @@
 // commit has succeeded, absent if no commit was sent, and otherwise one of the two.
 import assert from 'node:assert/strict'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../../src/cluster/decide/features.ts'
-import { Producer, World as Reader } from '../../../services/transactions/producer.ts'
+import { Producer, TransactionFixture as Reader } from '../../../services/transactions/producer.ts'
 import { succeeded } from '../../client.ts'
 import { abortByHand } from '../../directed/partial-aborts.ts'
 import { pick, sample } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Book, Write } from '../book.ts'
-import type { Feature, World } from '../world.ts'
+import type { Feature, Fixture } from '../world.ts'
 
 const NAME = 'sales'
 const TIMEOUT_MS = 3000
 
 /** Until a new cluster has this level, a marker by hand may tear a transaction, and logs that. */
-const isProtected = ({ cluster }: World): boolean =>
+const isProtected = ({ cluster }: Fixture): boolean =>
   cluster.running.every(({ broker }) => hasLevel(broker.member.image(), CONSISTENCY_LEVEL))
 
 /** One application. It starts a new producer after any error. */
-function application(world: World, book: Book, id: string): () => Promise<void> {
+function application(world: Fixture, book: Book, id: string): () => Promise<void> {
   const { cluster, prng } = world
   let kept: Producer | null = null
   /** The records of an aborted transaction, which the next one sends again. */
@@ -66,7 +66,7 @@ function application(world: World, book: Book, id: string): () => Promise<void> 
 }
 
 /** Starts the feature. */
-export async function transactions(world: World): Promise<Feature> {
+export async function transactions(world: Fixture): Promise<Feature> {
   // The producer's records are from 1970.
   const isTiered = await world.create(`topics/${NAME}`, { 'retention.ms': '-1' })
   world.topics.push({ name: NAME, isTiered })

@@ -8,7 +8,7 @@ import { isRetriable } from '../../client.ts'
 import { pick, sample } from '../../plan.ts'
 import { CommittedReader } from './reader.ts'
 import { type Batch, type Group, type Identity, Session, isRefusal } from './session.ts'
-import { type Stage, type Target, sleep } from './stage.ts'
+import { type Surroundings, type Target, sleep } from './stage.ts'
 
 /** How transactions end, in thousandths. The rest commit. */
 const ENDINGS = {
@@ -50,7 +50,7 @@ const KEYS_PER_SET = 12
 
 /** One application, with the sessions that succeed each other. */
 export class Application {
-  readonly #stage: Stage
+  readonly #stage: Surroundings
   readonly #name: string
   readonly #group: Group | null
   #names = 0
@@ -58,7 +58,7 @@ export class Application {
   /** The consumer of a session whose last transaction has committed. Others must ask the group. */
   readonly #consumers = new WeakMap<Session, CommittedReader>()
 
-  constructor(stage: Stage, name: string, group: Group | null) {
+  constructor(stage: Surroundings, name: string, group: Group | null) {
     this.#stage = stage
     this.#name = name
     this.#group = group

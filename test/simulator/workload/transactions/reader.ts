@@ -9,13 +9,13 @@ import { pick } from '../../plan.ts'
 import { unpadded } from '../consumer.ts'
 import { type Page, fetchCommitted } from './committed.ts'
 import type { Group } from './session.ts'
-import { Router, type Stage, type Target, hasCode } from './stage.ts'
+import { Router, type Surroundings, type Target, hasCode } from './stage.ts'
 
 const POLLS_MAX = 6
 
 /** Reads one partition. */
 export class CommittedReader {
-  readonly #stage: Stage
+  readonly #stage: Surroundings
   readonly #target: Target
   readonly #name: string
   readonly #router: Router
@@ -23,7 +23,12 @@ export class CommittedReader {
   /** Without a seek the history has no position, so the checker sees what a poll has left out. */
   #hasSought = true
 
-  constructor(stage: Stage, target: Target, name: string, router: Router = new Router(stage)) {
+  constructor(
+    stage: Surroundings,
+    target: Target,
+    name: string,
+    router: Router = new Router(stage),
+  ) {
     this.#stage = stage
     this.#target = target
     this.#name = name

@@ -13,7 +13,14 @@ import { Violation } from '../../../support/violation.ts'
 import { type SimClient, isRetriable, succeeded } from '../../client.ts'
 import { pick } from '../../plan.ts'
 import { type TextRecord, encodeBatch } from '../../records.ts'
-import { type Destination, Router, type Stage, type Target, hasCode, sleep } from './stage.ts'
+import {
+  type Destination,
+  Router,
+  type Surroundings,
+  type Target,
+  hasCode,
+  sleep,
+} from './stage.ts'
 
 const REPEATED_SHARE = 0.03
 
@@ -56,12 +63,12 @@ export class Session {
   version: 1 | 2 = 2
   /** Whether `init` must precede the next transaction. */
   needsInit = true
-  readonly #stage: Stage
+  readonly #stage: Surroundings
   #producerId = -1
   #producerEpoch = -1
   readonly #sequences = new Map<Target, number>()
 
-  constructor(stage: Stage, identity: Identity, name: string) {
+  constructor(stage: Surroundings, identity: Identity, name: string) {
     this.#stage = stage
     this.name = name
     this.identity = identity

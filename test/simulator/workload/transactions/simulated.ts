@@ -4,7 +4,7 @@ import type { Run } from '../../run.ts'
 import { blindClient } from '../route.ts'
 import { trackInternalTopic } from '../topics.ts'
 import { HTTP_TIMEOUT_MS, followOverHttp, transactOverHttp } from './http.ts'
-import type { Stage } from './stage.ts'
+import type { Surroundings } from './stage.ts'
 import { TransactionWorkload } from './workload.ts'
 
 /** Starts the clients on all partitions, and waits for their first commit. */
@@ -23,7 +23,7 @@ export async function addTransactions(run: Run): Promise<TransactionWorkload> {
   return workload
 }
 
-function stageOf(run: Run): Stage {
+function stageOf(run: Run): Surroundings {
   const { cluster, plan, prng, history } = run
   return {
     prng,

@@ -20,7 +20,7 @@ export interface Target {
 }
 
 /** The parts of a run that the clients need. */
-export interface Stage {
+export interface Surroundings {
   readonly prng: Prng
   readonly clock: Clock
   readonly history: History
@@ -51,7 +51,7 @@ export interface Stage {
 export type Destination = Target | { readonly key: string; readonly keyType: 0 | 1 }
 
 /** Waits on the stage's clock. */
-export const sleep = ({ clock }: Stage, delayMs: number): Promise<void> =>
+export const sleep = ({ clock }: Surroundings, delayMs: number): Promise<void> =>
   new Promise((resolve) => clock.after(delayMs, resolve))
 
 /** Whether `error` is a response with one of `codes`. */
@@ -61,10 +61,10 @@ export const hasCode = (error: unknown, ...codes: number[]): boolean =>
 /** A client that caches leaders and coordinators until a request fails. */
 export class Router {
   readonly client: SimClient
-  readonly #stage: Stage
+  readonly #stage: Surroundings
   readonly #brokers = new Map<Destination, number>()
 
-  constructor(stage: Stage) {
+  constructor(stage: Surroundings) {
     this.#stage = stage
     this.client = stage.newClient()
   }

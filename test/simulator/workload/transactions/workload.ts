@@ -6,17 +6,17 @@ import { Application } from './application.ts'
 import { readCommitted } from './committed.ts'
 import { CommittedReader } from './reader.ts'
 import type { Group } from './session.ts'
-import { Router, type Stage, type Target, sleep } from './stage.ts'
+import { Router, type Surroundings, type Target, sleep } from './stage.ts'
 
 /** The time in which a healthy cluster must notice a timeout and write the markers. */
 const ABORT_MS_MAX = 3000
 
 /** Applications, of which every second has a group, and a reader for each partition. */
 export class TransactionWorkload {
-  readonly #stage: Stage
+  readonly #stage: Surroundings
   readonly #groups: Group[] = []
 
-  constructor(stage: Stage) {
+  constructor(stage: Surroundings) {
     this.#stage = stage
   }
 
