@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { runCli } from './cli/harness.ts'
+import { runCli } from './support/cli.ts'
 
 test('npm run cluster keeps and mirrors a record through a kill, and cleans up', async () => {
   const script = join(import.meta.dirname, '../infra/demo/cluster.ts')

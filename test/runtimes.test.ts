@@ -8,7 +8,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { services } from '../src/cli/wiring.ts'
 import { Queue } from '../src/client/client.ts'
-import { runCli } from './cli/harness.ts'
+import { runCli } from './support/cli.ts'
 import { newFolder, removeFolder } from './support/folders.ts'
 import { LAUNCHER } from './support/launcher.ts'
 

@@ -5,7 +5,7 @@ import { withUrgentKeys } from '../../adapters/object-store/threaded/urgent.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { kindOf } from '../contract/disk.ts'
 import { objectStoreContract, patterned } from '../contract/object-store.ts'
-import { serverFixture } from '../stores/rig.ts'
+import { serverFixture } from '../stores/fixture.ts'
 import { startStoreServer } from '../stores/server.ts'
 
 const thread = new StoreThread()

@@ -5,7 +5,7 @@ import type { Broker } from '../../src/broker/broker.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk, DiskFile } from '../../src/ports/disk.ts'
-import { batchOf, Client, openBroker } from './harness.ts'
+import { batchOf, Client, openBroker } from './fixture.ts'
 import { createTopic, deleteRecords, listOffset, produce } from './requests.ts'
 
 let syncMs = 0

@@ -3,10 +3,10 @@ import { expect, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { Settings } from '../../src/config/settings.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
-import { batchOf, Client, openBroker } from './harness.ts'
+import { batchOf, Client, openBroker } from './fixture.ts'
 import { Api, createTopic, produce } from './requests.ts'
 
 const SETTINGS = new Settings(

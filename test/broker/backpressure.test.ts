@@ -7,7 +7,7 @@ import type { Broker } from '../../src/broker/broker.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import type { Disk, DiskFile } from '../../src/ports/disk.ts'
-import { batchOf, Client, openBroker } from './harness.ts'
+import { batchOf, Client, openBroker } from './fixture.ts'
 import { Api, createTopic, type TopicRef } from './requests.ts'
 
 const CACHE_BYTES = 16 * MiB

@@ -7,8 +7,8 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import * as header from '../../src/record/header.ts'
 import { readAll } from '../record/support.ts'
 import { until } from '../support/wait.ts'
-import type { Client } from './harness.ts'
-import { batchOf, batchesIn, BrokerFixture, recordsIn } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { batchOf, batchesIn, BrokerFixture, recordsIn } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,

@@ -1,7 +1,7 @@
 // Consumer operations that take several requests: reading an offset range and committing.
 import { expect } from 'vitest'
 import { until } from '../support/wait.ts'
-import { type Client, recordsIn } from './harness.ts'
+import { type Client, recordsIn } from './fixture.ts'
 import { Api, fetch, type TopicRef } from './requests.ts'
 
 /** Fetches from `from` until it reaches `end`. The result may include records past `end`. */

@@ -2,7 +2,7 @@
 // COORDINATOR_LOAD_IN_PROGRESS when it joins a group or fetches offsets.
 import { expect, onTestFinished, test } from 'vitest'
 import { until } from '../support/wait.ts'
-import { BrokerFixture, type Client } from './harness.ts'
+import { BrokerFixture, type Client } from './fixture.ts'
 import { Api } from './requests.ts'
 
 const groupId = 'billing'

@@ -5,7 +5,7 @@ import type { Partitions } from '../../src/broker/partitions/partitions.ts'
 import { Settings } from '../../src/config/settings.ts'
 import type { CoordinatorLog } from '../../src/coordinator/options.ts'
 import { soleLeader } from '../replication/support.ts'
-import { LogFixture } from '../log/store-harness.ts'
+import { LogFixture } from '../log/fixture.ts'
 import { RULES, build, plainRecords } from '../record/support.ts'
 
 /** The log of a topic whose only partition is led here in `leaderEpoch`. */

@@ -12,7 +12,7 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import { createTelemetry, type ProgramTelemetry } from '../../src/platform/telemetry.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { until } from '../support/wait.ts'
-import { Client, batchOf, openBroker } from './harness.ts'
+import { Client, batchOf, openBroker } from './fixture.ts'
 import { Api, createTopic, listOffset, produce, type TopicRef } from './requests.ts'
 
 const SETTINGS = new Settings(

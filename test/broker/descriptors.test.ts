@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { testFolder } from '../support/scratch.ts'
-import type { BrokerProcess } from './broker-process.ts'
-import { startProcess } from './broker-process.ts'
+import type { BrokerProcess } from '../support/broker-process.ts'
+import { startProcess } from '../support/broker-process.ts'
 
 let folder: string
 let running: BrokerProcess | null = null

@@ -2,8 +2,8 @@
 // responses are those of Apache Kafka 4.3.1.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { until } from '../support/wait.ts'
-import { batchOf, BrokerFixture } from './harness.ts'
-import type { Client } from './harness.ts'
+import { batchOf, BrokerFixture } from './fixture.ts'
+import type { Client } from './fixture.ts'
 import { Api, createTopic, produce } from './requests.ts'
 
 let lab: BrokerFixture

@@ -14,7 +14,7 @@ import {
   recordsIn,
   valuesIn,
   versionsOf,
-} from './harness.ts'
+} from './fixture.ts'
 import type { FetchOptions, TopicRef } from './requests.ts'
 import {
   Api,

@@ -1,9 +1,9 @@
 // Tests Kafka consumers while the object store hangs. Local records stay available, even in the
 // same fetch. Archived records arrive once the store recovers.
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { openCold, type Cold } from './frozen.ts'
-import { batchOf, recordsIn } from './harness.ts'
+import { batchOf, recordsIn } from './fixture.ts'
 import { Api, createTopic, fetchBody, produce, type TopicRef } from './requests.ts'
 
 let cold: Cold

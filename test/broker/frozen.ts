@@ -5,7 +5,7 @@ import { Settings } from '../../src/config/settings.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { until } from '../support/wait.ts'
-import { batchOf, Client, openBroker } from './harness.ts'
+import { batchOf, Client, openBroker } from './fixture.ts'
 import { createTopic, listOffset, produce, type TopicRef } from './requests.ts'
 
 /** A switch that freezes calls. Only calls made after a thaw complete. */

@@ -6,8 +6,8 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { newFolder, removeFolder } from '../support/folders.ts'
 import { LAUNCHER } from '../support/launcher.ts'
-import type { BrokerProcess } from './broker-process.ts'
-import { startProcess } from './broker-process.ts'
+import type { BrokerProcess } from '../support/broker-process.ts'
+import { startProcess } from '../support/broker-process.ts'
 
 const MiB = 1_048_576
 let folder: string

@@ -3,8 +3,8 @@
 import { afterEach, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { until } from '../support/wait.ts'
-import type { Client } from './harness.ts'
-import { BrokerFixture } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { BrokerFixture } from './fixture.ts'
 import { Api, createTopic } from './requests.ts'
 
 let lab: BrokerFixture

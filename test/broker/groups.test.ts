@@ -6,8 +6,8 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { JoinGroupResponse } from '../../src/wire/messages/11-join-group.ts'
 import { utf8 } from '../record/support.ts'
 import { until } from '../support/wait.ts'
-import type { Client } from './harness.ts'
-import { BrokerFixture, versionsOf } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { BrokerFixture, versionsOf } from './fixture.ts'
 import { Api, createTopic } from './requests.ts'
 
 let lab: BrokerFixture

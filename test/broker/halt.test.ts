@@ -12,7 +12,7 @@ import { LogStore } from '../../src/log/store/log-store.ts'
 import { startBroker } from '../../src/main.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 import { testFolder } from '../support/scratch.ts'
-import { Client, BrokerFixture, batchOf, valuesIn } from './harness.ts'
+import { Client, BrokerFixture, batchOf, valuesIn } from './fixture.ts'
 import { Api, createTopic, fetch as fetchRecords, produce } from './requests.ts'
 
 const planted = (): never => {

@@ -1,8 +1,8 @@
 // Tests idempotent producers over the wire: deduplication, sequence gaps and epoch fencing.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
-import type { Client } from './harness.ts'
-import { batchOf, BrokerFixture, valuesIn, versionsOf } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { batchOf, BrokerFixture, valuesIn, versionsOf } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, newProducer, produce } from './requests.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { MiB } from '../../src/base/units.ts'
 import { testFolder } from '../support/scratch.ts'
-import { startProcess } from './broker-process.ts'
+import { startProcess } from '../support/broker-process.ts'
 
 const UPLOAD_BYTES = 15_000_000
 const CACHE_MIB = 16

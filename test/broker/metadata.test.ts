@@ -5,8 +5,8 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { ZERO_UUID } from '../../src/wire/schema.ts'
 import { until } from '../support/wait.ts'
-import type { Client } from './harness.ts'
-import { batchOf, BrokerFixture, valuesIn, versionsOf } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { batchOf, BrokerFixture, valuesIn, versionsOf } from './fixture.ts'
 import { Api, createTopic, describeTopic, fetch, produce } from './requests.ts'
 
 const NO_OPERATIONS = -2147483648

@@ -20,7 +20,7 @@ import { parseKey } from '../../src/tier/keys.ts'
 import { listAll } from '../../src/tier/bucket/bulk-operations.ts'
 import { wrapped } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
-import { Client, batchOf, openBroker, recordsIn } from './harness.ts'
+import { Client, batchOf, openBroker, recordsIn } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, listOffset, produce } from './requests.ts'
 

@@ -78,7 +78,7 @@ import * as m89 from '../../src/wire/messages/89-streams-group-describe.ts'
 import * as m90 from '../../src/wire/messages/90-describe-share-group-offsets.ts'
 import * as m91 from '../../src/wire/messages/91-alter-share-group-offsets.ts'
 import * as m92 from '../../src/wire/messages/92-delete-share-group-offsets.ts'
-import type { Caller, Pair } from './harness.ts'
+import type { Caller, Pair } from './fixture.ts'
 
 const pair = <Q, R>(request: Pair<Q, R>['request'], response: Pair<Q, R>['response']) => ({
   request,

@@ -6,8 +6,8 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { utf8 } from '../record/support.ts'
 import { until } from '../support/wait.ts'
-import type { Client } from './harness.ts'
-import { batchesIn, batchOf, BrokerFixture, recordsIn, valuesIn, versionsOf } from './harness.ts'
+import type { Client } from './fixture.ts'
+import { batchesIn, batchOf, BrokerFixture, recordsIn, valuesIn, versionsOf } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import {
   Api,

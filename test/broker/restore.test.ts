@@ -18,7 +18,7 @@ import { listMoments, readMoment } from '../../src/services/restore/core/moments
 import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { commit, fetchUntil } from './consumer.ts'
-import { Client, batchOf, openBroker, recordsIn } from './harness.ts'
+import { Client, batchOf, openBroker, recordsIn } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, fetch, listOffset, newProducer, produce } from './requests.ts'
 

@@ -16,7 +16,7 @@ import { newestSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { commit } from './consumer.ts'
-import { Client, openBroker } from './harness.ts'
+import { Client, openBroker } from './fixture.ts'
 import { Api, createTopic, type TopicRef } from './requests.ts'
 
 const SETTINGS = new Settings(

@@ -5,7 +5,7 @@ import { Settings } from '../../src/config/settings.ts'
 import * as m19 from '../../src/wire/messages/19-create-topics.ts'
 import * as m32 from '../../src/wire/messages/32-describe-configs.ts'
 import * as m44 from '../../src/wire/messages/44-incremental-alter-configs.ts'
-import { BrokerFixture } from './harness.ts'
+import { BrokerFixture } from './fixture.ts'
 import { world } from './handlers/support.ts'
 
 const CREATE = { request: m19.createTopicsRequest, response: m19.createTopicsResponse }

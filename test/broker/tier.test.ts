@@ -12,7 +12,7 @@ import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { wrapped } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { fetchUntil } from './consumer.ts'
-import { batchOf, Client, BrokerFixture, openBroker, recordsIn } from './harness.ts'
+import { batchOf, Client, BrokerFixture, openBroker, recordsIn } from './fixture.ts'
 import type { TopicRef } from './requests.ts'
 import { Api, createTopic, deleteRecords, fetch, listOffset, produce } from './requests.ts'
 

@@ -13,7 +13,7 @@ import { Settings } from '../../src/config/settings.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import { consumeRecords, upstreamContract } from '../contract/upstream.ts'
-import { batchOf, openBroker, recordsIn } from './harness.ts'
+import { batchOf, openBroker, recordsIn } from './fixture.ts'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { until } from '../support/wait.ts'
 

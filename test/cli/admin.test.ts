@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { startCluster } from './fake-handlers.ts'
 import type { FakeCluster } from './fake-cluster.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 let cluster: FakeCluster
 

@@ -7,7 +7,7 @@ import { startBroker } from '../../src/main.ts'
 import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
 import { addressOf } from '../interop/broker.ts'
 import { suiteFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const root = suiteFolder()
 

@@ -6,7 +6,7 @@ import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 import type { BalancePreview } from '../../src/wire/cluster-admin.ts'
 import { freeBasePort } from './security/ports.ts'
-import { SecureFixture } from './security/stage.ts'
+import { SecureFixture } from './security/fixture.ts'
 
 interface Plan extends BalancePreview {
   readonly moves: readonly { topic: string; from: number[]; to: number[] }[]

@@ -4,7 +4,7 @@ import * as path from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { startBroker, type RunningBroker } from '../../src/main.ts'
 import { suiteFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const root = suiteFolder()

@@ -6,7 +6,7 @@ import { must } from '../../src/base/assert.ts'
 import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 import { suiteFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 interface Status {
   readonly brokers: { id: number; role: string; replicas: number; leaders: number }[]

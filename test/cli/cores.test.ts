@@ -5,9 +5,9 @@ import { planCores } from '../../src/cli/cores/plan.ts'
 import { loadSettings } from '../../src/config/load.ts'
 import { Settings } from '../../src/config/settings.ts'
 import { startBroker } from '../../src/main.ts'
-import { startProcess, type BrokerProcess } from '../broker/broker-process.ts'
+import { startProcess, type BrokerProcess } from '../support/broker-process.ts'
 import { testFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const valuesOf = (flags: readonly string[]) => new Settings(loadSettings({ flags }).values).broker
 

@@ -16,8 +16,8 @@ import { encodeState } from '../../src/services/queues/core/state/records.ts'
 import { NO_STATE } from '../../src/services/queues/core/state/shard.ts'
 import { encodeClusterSnapshot } from '../../src/tier/bucket/snapshot.ts'
 import { suiteFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
-import type { Outcome } from './harness.ts'
+import { runCli } from '../support/cli.ts'
+import type { Outcome } from '../support/cli.ts'
 
 const RECORDS = 3_000
 const folder = suiteFolder()

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../src/base/error-codes.ts'
 import { Client } from '../../src/manage/client/client.ts'
 import type { FakeCluster, FakePartition } from './fake-cluster.ts'
 import { startCluster } from './fake-handlers.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const [PRODUCE, FETCH, METADATA, OFFSET_COMMIT, LIST_GROUPS, CREATE_TOPICS] = [0, 1, 3, 8, 16, 19]
 

@@ -4,7 +4,7 @@ import { UsageError } from '../../src/base/errors.ts'
 import type { LINE_KINDS } from '../../src/cli/records/line-input.ts'
 import { lineInput } from '../../src/cli/records/line-input.ts'
 import { forEachLine } from '../../src/cli/records/lines.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 type Kind = (typeof LINE_KINDS)[number]
 

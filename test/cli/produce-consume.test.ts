@@ -12,7 +12,7 @@ import { testFolder } from '../support/scratch.ts'
 import { startCluster } from './fake-handlers.ts'
 import { tools } from './fake-cluster.ts'
 import type { FakeCluster } from './fake-cluster.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 let cluster: FakeCluster
 const at = (): string[] => ['--bootstrap', cluster.bootstrap]

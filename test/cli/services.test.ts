@@ -7,7 +7,7 @@ import { OperatingError } from '../../src/base/errors.ts'
 import type { ExplainedSetting } from '../../src/config/explain.ts'
 import type { FileDecoder, RunningBroker, StartOptions } from '../../src/cli/services.ts'
 import { testFolder } from '../support/scratch.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const address = { host: '127.0.0.1', port: 9092 }
 

@@ -5,7 +5,7 @@ import { must } from '../../src/base/assert.ts'
 import type { Services } from '../../src/cli/services.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { startStoreServer, type StoreServer } from '../stores/server.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 let server: StoreServer
 beforeAll(async () => {

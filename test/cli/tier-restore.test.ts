@@ -3,11 +3,11 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, BrokerFixture } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/fixture.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { suiteFolder } from '../support/scratch.ts'
 import { until } from '../support/wait.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const folder = suiteFolder()
 const bucket = join(folder, 'bucket')

@@ -4,11 +4,11 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, BrokerFixture } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/fixture.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { newFolder, removeFolder } from '../support/folders.ts'
 import { until } from '../support/wait.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const folder = newFolder('skip')
 const store = ['--store', `file://${folder}`]

@@ -15,13 +15,13 @@ import { headKey } from '../../src/tier/keys.ts'
 import { encodeHead } from '../../src/tier/manifest/head.ts'
 import { encodeOwner } from '../../src/tier/bucket/claim.ts'
 import { services } from '../../src/cli/wiring.ts'
-import { batchOf, BrokerFixture } from '../broker/harness.ts'
+import { batchOf, BrokerFixture } from '../broker/fixture.ts'
 import { createTopic, listOffset, produce } from '../broker/requests.ts'
 import { suiteFolder } from '../support/scratch.ts'
 import { keptOpen } from '../support/stores.ts'
 import { until } from '../support/wait.ts'
 import { bare, entryAt } from '../tier/support.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 const folder = suiteFolder()
 const bucket = join(folder, 'bucket')

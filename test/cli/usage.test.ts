@@ -7,7 +7,7 @@ import { addressText } from '../../src/ports/network.ts'
 import { hostPort } from '../../src/manage/host-port.ts'
 import { position } from '../../src/cli/values.ts'
 import { services } from '../../src/cli/wiring.ts'
-import { runCli } from './harness.ts'
+import { runCli } from '../support/cli.ts'
 
 describe('a usage error', () => {
   test.each([

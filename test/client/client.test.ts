@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { bundle } from '../../infra/release/bundle.ts'
 import { connect } from '../../src/client/client.ts'
 import { testFolder } from '../support/scratch.ts'
-import { openFixture } from './stage.ts'
+import { openFixture } from './fixture.ts'
 
 it.each([
   ['connect', 6_250],

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { ConsumeOptions, Gap } from '../../src/client/client.ts'
 import { connect } from '../../src/client/client.ts'
 import { openGateway } from '../edge/support.ts'
-import { openFixture, formatRecord } from './stage.ts'
-import type { Fixture } from './stage.ts'
+import { openFixture, formatRecord } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 let stage: Fixture
 beforeAll(async () => {

@@ -7,8 +7,8 @@ import { Drain } from '../../src/tier/intake/drain.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
 import { openGateway } from '../edge/support.ts'
 import type { Fault } from './proxy.ts'
-import { openFixture } from './stage.ts'
-import type { Fixture } from './stage.ts'
+import { openFixture } from './fixture.ts'
+import type { Fixture } from './fixture.ts'
 
 let stage: Fixture
 beforeAll(async () => {

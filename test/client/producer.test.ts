@@ -6,7 +6,7 @@ import { Prng } from '../../src/base/prng.ts'
 import { Producer, connect, type ProducerOptions } from '../../src/client/client.ts'
 import type { NewRecord } from '../../src/client/records.ts'
 import { numbers, openOutage } from './outage.ts'
-import { openFixture, type Fixture } from './stage.ts'
+import { openFixture, type Fixture } from './fixture.ts'
 
 describe('Producer with a broker', () => {
   let stage: Fixture

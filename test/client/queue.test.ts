@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Queue, type QueueRecord } from '../../src/client/client.ts'
-import { openFixture } from './stage.ts'
+import { openFixture } from './fixture.ts'
 
 test('work() settles each record as its handler says, and keeps slow ones leased', async () => {
   await using stage = await openFixture()

@@ -8,7 +8,7 @@ import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { Tables } from '../../src/services/tables/ports/tables.ts'
 import { jsonOf, listOf, openGateway } from '../edge/support.ts'
-import { openFixture, type Fixture } from './stage.ts'
+import { openFixture, type Fixture } from './fixture.ts'
 
 let stage: Fixture
 

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
 import { expect, it } from 'vitest'
 import { StratalogError, connect } from '../../src/client/client.ts'
-import { openFixture } from './stage.ts'
+import { openFixture } from './fixture.ts'
 
 const RECORDS = { records: { out: [{ value: 'a' }] } }
 

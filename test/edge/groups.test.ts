@@ -5,7 +5,7 @@ import type { EachMessagePayload } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { RunningBroker } from '../../src/main.ts'
-import { Client } from '../broker/harness.ts'
+import { Client } from '../broker/fixture.ts'
 import { Api } from '../broker/requests.ts'
 import { JSON_BODY, jsonOf, openGateway } from './support.ts'
 

@@ -11,7 +11,7 @@ import { startBroker } from '../../src/main.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import { batchOf, openBroker } from '../broker/harness.ts'
+import { batchOf, openBroker } from '../broker/fixture.ts'
 import { consumeRecords, upstreamContract } from '../contract/upstream.ts'
 
 const clock = createClock()

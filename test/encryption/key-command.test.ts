@@ -6,7 +6,7 @@ import { openKeyring } from '../../src/cli/master-keys.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { parseKeyList } from '../../src/encryption/key-list.ts'
 import { startBroker } from '../../src/main.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { suiteFolder } from '../support/scratch.ts'
 
 const folder = suiteFolder()

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import kafkajs from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
-import { type BrokerProcess, startProcess } from '../broker/broker-process.ts'
+import { type BrokerProcess, startProcess } from '../support/broker-process.ts'
 import { testFolder } from '../support/scratch.ts'
 import { peerFlags } from './peers.ts'
 

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
-import { SecureFixture } from '../cli/security/stage.ts'
+import { SecureFixture } from '../cli/security/fixture.ts'
 
 const { KAFKA_PROVIDER, PATH } = process.env
 /** The provider cannot import a quota. */

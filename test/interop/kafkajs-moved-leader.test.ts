@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { Processes } from '../lanes/restore/processes.ts'
 import { readLogs } from '../simulator/restore/contents.ts'
-import { persist } from '../simulator/restore/site.ts'
+import { persist } from '../simulator/restore/fixture.ts'
 import { newFolder, removeFolder } from '../support/folders.ts'
 
 const PATIENCE = { timeout: 30_000 }

@@ -1,5 +1,5 @@
 // Chooses the internal addresses of a cluster on loopback. `node peers.ts COUNT` prints the flags.
-import { freePorts } from './ports.ts'
+import { freePorts } from '../support/ports.ts'
 
 /** Returns the `--peer` flags for brokers 1 to `count`, on ports that are free now. */
 export async function peerFlags(count: number): Promise<string[]> {

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { LogFixture, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
 

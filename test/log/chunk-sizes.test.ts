@@ -1,7 +1,7 @@
 // Tests how the size of write cache chunks follows the traffic.
 import { expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
-import { LogFixture } from './store-harness.ts'
+import { LogFixture } from './fixture.ts'
 
 const BATCH_BYTES = 16 * KiB
 

@@ -9,7 +9,7 @@ import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
-import { LogFixture, MODES, Model, TINY, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, settings } from './fixture.ts'
 
 const KIB = 1024
 

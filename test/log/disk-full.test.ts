@@ -5,7 +5,7 @@ import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
-import { LogFixture, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, Model, TINY, partition, settings } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
 

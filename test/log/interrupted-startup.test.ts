@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { OperatingError } from '../../src/base/errors.ts'
 import { decodeFileHeader } from '../../src/log/journal/journal-format.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { LogFixture, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './fixture.ts'
 
 const OPTIONS = { ...TINY, journal: { fileBytes: 64 * 1024, filesTarget: 5, filesMax: 8 } }
 

@@ -6,7 +6,7 @@ import { createMemoryDisk } from '../../src/platform/memory-disk.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { crypto, joined } from './batches.ts'
-import { LogFixture, MODES, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from './fixture.ts'
 
 const KIB = 1024
 

@@ -5,7 +5,7 @@ import { must } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { FILE_HEADER_BYTES } from '../../src/log/journal/journal-format.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { LogFixture, TINY, partition } from './store-harness.ts'
+import { LogFixture, TINY, partition } from './fixture.ts'
 
 const KIB = 1024
 const DIRECTORY = 'topics/00000000-0000-4000-8000-0000000000aa/0'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { KiB, MiB } from '../../src/base/units.ts'
 import { SmallWrites } from '../../src/log/cache/small-writes.ts'
-import { LogFixture, TINY } from './store-harness.ts'
+import { LogFixture, TINY } from './fixture.ts'
 
 test('a partition holds a page of the write cache after its first record', async () => {
   const count = 400

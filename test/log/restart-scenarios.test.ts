@@ -9,7 +9,7 @@ import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
-import { LogFixture, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, Model, TINY, partition, settings } from './fixture.ts'
 
 const LIVES = Number(process.env['STRATALOG_STOP_LIVES'] ?? 100)
 const FIRST = Number(process.env['STRATALOG_SEED'] ?? 1)

@@ -9,7 +9,7 @@ import { SPARE_FILE_NAME } from '../../src/log/recycling/spare-segment.ts'
 import type { AckAfter } from '../../src/log/store/log-host.ts'
 import { HEADER_BYTES } from '../../src/record/header.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { LogFixture, TINY, partition } from './store-harness.ts'
+import { LogFixture, TINY, partition } from './fixture.ts'
 
 const DIRECTORY = 'topics/00000000-0000-4000-8000-0000000000aa/0'
 const SEGMENT = `${DIRECTORY}/00000000000000000000.seg`

@@ -8,7 +8,7 @@ import { DataDirectory } from '../../src/broker/data-directory.ts'
 import { STOP_FILE_PATH } from '../../src/log/journal/stop-file.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
-import { LogFixture, MODES, Model, TINY, partition, settings } from './store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
 

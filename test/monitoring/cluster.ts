@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
 import { services } from '../../src/cli/wiring.ts'
 import { trustingFetch } from '../../src/platform/http/trusting-fetch.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 
 /** Runs a command, whose words have no spaces, and returns its output. Throws if it fails. */
 export async function cli(command: string, input = ''): Promise<string> {

@@ -11,7 +11,7 @@ import type { Stratalog } from '../../infra/operator/cluster/spec.ts'
 import { core, Kube } from '../../infra/operator/kube.ts'
 import { Client } from '../../src/manage/client/client.ts'
 import { type RunningBroker, startBroker } from '../../src/main.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { suiteFolder } from '../support/scratch.ts'
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 })

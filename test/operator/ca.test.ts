@@ -11,7 +11,7 @@ import { Kube, secretData, secretText, type Settings } from '../../infra/operato
 import { resourcesPass } from '../../infra/operator/resources/reconcile.ts'
 import type { Reported } from '../../infra/operator/status.ts'
 import { Client } from '../../src/manage/client/client.ts'
-import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from '../cli/security/ca/site.ts'
+import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from '../cli/security/ca/fixture.ts'
 import { MemoryApi } from './memory-api.ts'
 
 vi.mock('../../infra/operator/cluster/decide.ts')

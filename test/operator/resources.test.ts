@@ -5,8 +5,8 @@ import { core, secretText } from '../../infra/operator/kube.ts'
 import type { Reported } from '../../infra/operator/status.ts'
 import { DRIVERS } from '../../src/manage/apply/drivers/all.ts'
 import { resource, rule } from '../cli/apply/samples.ts'
-import { api, create, DELETES, demandLead, inCluster, kube, named } from './namespace/rig.ts'
-import { pass, POLICY, settled, stage, useFixture } from './namespace/rig.ts'
+import { api, create, DELETES, demandLead, inCluster, kube, named } from './namespace/fixture.ts'
+import { pass, POLICY, settled, stage, useFixture } from './namespace/fixture.ts'
 
 useFixture()
 

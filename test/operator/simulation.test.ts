@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { decide, type Member } from '../../infra/operator/cluster/decide.ts'
 import { loadMutant } from '../mutants/load.ts'
-import { explore } from './world.ts'
+import { explore } from './model.ts'
 
 const SEEDS = Number(process.env['OPERATOR_SEEDS'] ?? 300)
 const PATIENT = { timeout: 120_000 + 100 * SEEDS }
@@ -56,6 +56,6 @@ test.each([
   ['does not rebalance', "moving ?? { do: 'rebalance'", "moving ?? { do: 'record'"],
 ])('the simulation finds a decision that %s', PATIENT, async (_, find, replace) => {
   const edit = { file: 'infra/operator/cluster/decide.ts', find, replace }
-  const mutant = await loadMutant<{ explore: typeof explore }>('test/operator/world.ts', [edit])
+  const mutant = await loadMutant<{ explore: typeof explore }>('test/operator/model.ts', [edit])
   expect(() => mutant.explore(1000)).toThrow(/^Seed/)
 })

@@ -6,7 +6,7 @@ import { OperatingError } from '../../src/base/errors.ts'
 import { Handshake, hmacSha256 } from '../../src/peer/handshake.ts'
 import type { PeerNetworkOptions } from '../../src/peer/link-set.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
-import { Recorder, Fixture, addressOf } from './rig.ts'
+import { Recorder, Fixture, addressOf } from './fixture.ts'
 
 test.each([0, 16, 64, 65])('hmacSha256() matches OpenSSL for a key of %i bytes', (length) => {
   const [key, message] = [new Uint8Array(length).fill(3), new Uint8Array(100).fill(4)]

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { equalBytes } from '../../src/base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { failureOf } from '../../src/peer/calls.ts'
-import { ECHO, OTHER, Recorder, Fixture, addressOf } from './rig.ts'
+import { ECHO, OTHER, Recorder, Fixture, addressOf } from './fixture.ts'
 
 async function linked() {
   const rig = new Fixture()

@@ -12,7 +12,7 @@ import { ServerCertificates } from '../../src/platform/tls/certificates.ts'
 import { internalNetwork } from '../../src/platform/tls/networks.ts'
 import type { Address, Network } from '../../src/ports/network.ts'
 import type { TlsSource } from '../../src/ports/tls.ts'
-import { ECHO, loggingTo } from './rig.ts'
+import { ECHO, loggingTo } from './fixture.ts'
 
 const clock = createClock()
 const addresses = new Map<number, Address>()

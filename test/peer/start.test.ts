@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { errorOf } from '../../edge/upstream/responses.ts'
 import { Client } from '../../src/manage/client/client.ts'
-import { freePorts } from '../interop/ports.ts'
+import { freePorts } from '../support/ports.ts'
 import type { HostPort, RunningBroker, StartBrokerOptions } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { newFolder, removeFolder } from '../support/folders.ts'
 
 const at = (port = 0): HostPort => ({ host: '127.0.0.1', port })

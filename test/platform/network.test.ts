@@ -8,7 +8,7 @@ import { ServerCertificates } from '../../src/platform/tls/certificates.ts'
 import { internalNetwork } from '../../src/platform/tls/networks.ts'
 import type { ConnectionHandler } from '../../src/ports/network.ts'
 import { networkContract } from '../contract/network.ts'
-import { loggingTo } from '../peer/rig.ts'
+import { loggingTo } from '../peer/fixture.ts'
 import { issue } from '../security/tls/support.ts'
 
 for (const host of ['127.0.0.1', '::1', 'localhost']) {

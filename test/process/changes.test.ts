@@ -6,9 +6,9 @@ import { startBroker } from '../../src/main.ts'
 import { Processor } from '../../src/process/processor.ts'
 import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
 import { successorOf, warningsAtStart } from '../../src/process/runtime/control/succession.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './stage.ts'
+import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

@@ -3,9 +3,9 @@ import { crc32 } from 'node:zlib'
 import { afterAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { Processor, Stream } from '../../src/process/process.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Fixture } from './stage.ts'
+import { SMALL, Fixture } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

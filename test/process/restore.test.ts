@@ -8,11 +8,11 @@ import { startBroker } from '../../src/main.ts'
 import { cleanedToOf } from '../../src/tier/compacted/rules.ts'
 import { headKey } from '../../src/tier/keys.ts'
 import { decodeHead } from '../../src/tier/manifest/head.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { TOOLS } from '../simulator/records.ts'
 import { testFolder } from '../support/scratch.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL, Fixture } from './stage.ts'
+import { SMALL, Fixture } from './fixture.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }
 const TIERED = { settings: { 'remote.storage.enable': 'true' } }

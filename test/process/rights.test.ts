@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { processor } from '../../src/process/process.ts'
 import { Operation, PatternType, ResourceType } from '../../src/security/acl/acl.ts'
-import { ADMIN, openFixture, passwordOf, statusOf } from '../edge/secured/stage.ts'
+import { ADMIN, openFixture, passwordOf, statusOf } from '../edge/secured/fixture.ts'
 
 const { READ, WRITE, CREATE, DESCRIBE_CONFIGS } = Operation
 

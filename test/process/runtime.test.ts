@@ -6,11 +6,11 @@ import { afterAll, describe, expect, test, vi } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { startBroker } from '../../src/main.ts'
 import type { Processor } from '../../src/process/process.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
 import { randomCase } from './programs.ts'
 import { rowsOf } from './rows.ts'
-import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './stage.ts'
+import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
 const broker = await startBroker({ memory: true, settings: SMALL })

@@ -6,7 +6,7 @@ import { connect } from '../../src/client/client.ts'
 import { startBroker } from '../../src/main.ts'
 import { openMiniflare } from '../edge/worker.ts'
 import { eventually } from '../support/wait.ts'
-import { SMALL } from './stage.ts'
+import { SMALL } from './fixture.ts'
 
 test('the Worker counts by cron and by alarm', { timeout: 180_000 }, async () => {
   const broker = await startBroker({ memory: true, settings: SMALL })

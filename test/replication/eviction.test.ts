@@ -7,7 +7,7 @@ import * as header from '../../src/record/header.ts'
 import type { PartitionView } from '../../src/replication/read/partition-view.ts'
 import { joined } from '../log/batches.ts'
 import { build, plainRecords, RULES } from '../record/support.ts'
-import { TierFixture, endBeds } from '../tier/bed.ts'
+import { TierFixture, endBeds } from '../tier/fixture.ts'
 import { soleLeader } from './support.ts'
 
 afterEach(endBeds)

@@ -4,7 +4,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
 import { soleLeader } from './support.ts'
-import { LogFixture } from '../log/store-harness.ts'
+import { LogFixture } from '../log/fixture.ts'
 import { RULES, build, plainRecords } from '../record/support.ts'
 
 test('Leader.delayed() fails unwritten appends and recognizes their retries', async () => {

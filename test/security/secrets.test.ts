@@ -15,9 +15,9 @@ import { environmentName, loadSettings, type Sources } from '../../src/config/lo
 import { loggable } from '../../src/platform/metrics/log-fields.ts'
 import { AUDIT_TOPIC } from '../../src/security/audit/audit-event.ts'
 import * as m38 from '../../src/wire/messages/38-create-delegation-token.ts'
-import { Client } from '../broker/harness.ts'
+import { Client } from '../broker/fixture.ts'
 import { Api } from '../broker/requests.ts'
-import { runCli } from '../cli/harness.ts'
+import { runCli } from '../support/cli.ts'
 import {
   ADMIN,
   authWith,
@@ -29,7 +29,7 @@ import {
   logIn,
   passwordOf,
   securedSettings,
-} from '../edge/secured/stage.ts'
+} from '../edge/secured/fixture.ts'
 import { startFakeS3, type FakeS3 } from '../fakes/s3-server.ts'
 import { newFolder } from '../support/folders.ts'
 import { LAUNCHER } from '../support/launcher.ts'

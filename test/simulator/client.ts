@@ -9,7 +9,7 @@ import type { PartitionProduceResponse } from '../../src/wire/messages/00-produc
 import type { PartitionData } from '../../src/wire/messages/01-fetch.ts'
 import type { MetadataResponsePartition } from '../../src/wire/messages/03-metadata.ts'
 import type { Input } from '../../src/wire/schema.ts'
-import type { Pair } from '../broker/harness.ts'
+import type { Pair } from '../broker/fixture.ts'
 import { Api, fetchBody, produceBody } from '../broker/requests.ts'
 import type { FetchOptions, TopicRef } from '../broker/requests.ts'
 import { KafkaConnection } from './kafka-connection.ts'

@@ -11,7 +11,7 @@ import { FrameAssembler, writeRequestFrame } from '../../src/wire/frame.ts'
 import { readResponseHeader } from '../../src/wire/headers.ts'
 import { apiOf } from '../../src/wire/registry.ts'
 import type { Input } from '../../src/wire/schema.ts'
-import type { Pair } from '../broker/harness.ts'
+import type { Pair } from '../broker/fixture.ts'
 
 /** The Kafka port of every simulated broker. */
 export const KAFKA_PORT = 9092

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { freePort } from '../interop/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { newFolder } from '../support/folders.ts'
 import { startChild, type StoreServer } from './child.ts'
 

@@ -1,6 +1,6 @@
 // Starts fake-gcs-server, an in-memory GCS emulator. It enforces generations and conditions but
 // ignores credentials and signatures. It must be on the PATH; test/lanes/stores builds it.
-import { freePort } from '../interop/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { startChild, type StoreServer } from './child.ts'
 
 /** Starts fake-gcs-server with one bucket. Clients may reach it through a proxy's port. */

@@ -3,7 +3,7 @@ import { openFetchAzureStore } from '../../adapters/object-store/fetch-azure.ts'
 import { openFetchGcsStore } from '../../adapters/object-store/fetch-gcs.ts'
 import { openFetchS3Store } from '../../adapters/object-store/fetch-s3.ts'
 import { prefixed } from '../../adapters/object-store/shared/prefixed.ts'
-import type { OpenStore } from './rig.ts'
+import type { OpenStore } from './fixture.ts'
 
 /** As `openObjectStore()`, for `s3:`, `gs:` and `az:` with an endpoint. */
 export const openOverFetch: OpenStore = async (url, environment) => {

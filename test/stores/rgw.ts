@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { freePort } from '../interop/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { newFolder } from '../support/folders.ts'
 import { startChild, type Child, type StoreServer } from './child.ts'
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { AwsClient } from 'aws4fetch'
-import { freePort } from '../interop/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { newFolder } from '../support/folders.ts'
 import { startChild, type StoreServer } from './child.ts'
 

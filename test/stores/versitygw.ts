@@ -2,7 +2,7 @@
 // conditions, multipart ones too. Found on the PATH; test/lanes/stores builds it.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { freePort } from '../interop/ports.ts'
+import { freePort } from '../support/ports.ts'
 import { newFolder } from '../support/folders.ts'
 import { startChild, type StoreServer } from './child.ts'
 

@@ -8,7 +8,7 @@ import type { Services } from '../../src/cli/services.ts'
 import type { Address } from '../../src/ports/network.ts'
 import { connect, type ConnectOptions, type Log, type LogRecord } from '../../src/client/client.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
-import { runCli, type Outcome } from '../cli/harness.ts'
+import { runCli, type Outcome } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
 
 /** How to reach one cluster. */

@@ -9,7 +9,7 @@ import { saveLocalManifest } from '../../src/tier/bucket/local-manifest.ts'
 import { parseKey } from '../../src/tier/keys.ts'
 import { crypto, MemoryFile } from '../log/batches.ts'
 import { build, plainRecords, tools } from '../record/support.ts'
-import { TierFixture, endBeds, GRACE_MS } from './bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from './fixture.ts'
 
 afterEach(endBeds)
 

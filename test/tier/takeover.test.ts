@@ -6,7 +6,7 @@ import { Reader } from '../../src/base/reader.ts'
 import { offset } from '../../src/base/units.ts'
 import { UNLIMITED_PRODUCERS, decodeProducers } from '../../src/log/state/producer-snapshot.ts'
 import { headKey } from '../../src/tier/keys.ts'
-import { TierFixture, GRACE_MS, endBeds } from './bed.ts'
+import { TierFixture, GRACE_MS, endBeds } from './fixture.ts'
 
 afterEach(endBeds)
 

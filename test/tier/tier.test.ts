@@ -4,10 +4,10 @@ import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
 import type { TierTask, PartitionTier } from '../../src/tier/partition-tier.ts'
 import { Tier, type TieredPartition } from '../../src/tier/tier.ts'
-import { LogFixture } from '../log/store-harness.ts'
+import { LogFixture } from '../log/fixture.ts'
 import { SimBucket } from '../sim/object-store.ts'
 import { SimTelemetry } from '../sim/telemetry.ts'
-import { archived } from './bed.ts'
+import { archived } from './fixture.ts'
 import { seeded } from './support.ts'
 
 const CHECK_MS = 100

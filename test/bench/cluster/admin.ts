@@ -5,7 +5,7 @@ import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import * as apis from '../../../src/manage/client/apis.ts'
 import { Client } from '../../../src/manage/client/client.ts'
-import { batchOf } from '../../broker/harness.ts'
+import { batchOf } from '../../broker/fixture.ts'
 import { eventually } from '../../support/wait.ts'
 
 /** Time limit of each operation. */

@@ -3,7 +3,7 @@
 import { must } from '../../../src/base/assert.ts'
 import { OUR_SETTINGS, measure, type Bench } from '../bench.ts'
 import type { LoadMode, LoadOptions } from '../load/options.ts'
-import { freePorts } from '../../interop/ports.ts'
+import { freePorts } from '../../support/ports.ts'
 import type { Figures } from '../report.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 import type { AckAfter, System, Target } from '../targets/target.ts'

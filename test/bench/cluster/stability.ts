@@ -1,7 +1,7 @@
 // Rows that watch a cluster under load: how far followers lag, and whether load alone causes
 // elections or failovers.
 import { must } from '../../../src/base/assert.ts'
-import { Client } from '../../broker/harness.ts'
+import { Client } from '../../broker/fixture.ts'
 import { Api } from '../../broker/requests.ts'
 import { measure, type Row } from '../bench.ts'
 import { atMost, medianFigures, type Figures } from '../report.ts'

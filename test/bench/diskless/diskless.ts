@@ -6,13 +6,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
 import * as header from '../../../src/record/header.ts'
-import { Client, batchOf } from '../../broker/harness.ts'
+import { Client, batchOf } from '../../broker/fixture.ts'
 import { Api, fetchBody, produce } from '../../broker/requests.ts'
 import { createAssigned, deleteTopic, withClient } from '../cluster/admin.ts'
 import { IDS, spreadLayout } from '../cluster/clusters.ts'
 import { openLoadClient } from '../load/client.ts'
 import { cpuSeconds, peakResidentMib, sweep } from '../process.ts'
-import { startFixture } from './site.ts'
+import { startFixture } from './fixture.ts'
 
 const BUCKET = { 'storage.mode': 'bucket' }
 const VALUE = 'x'.repeat(16 * 1024 - 72)

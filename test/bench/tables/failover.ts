@@ -2,7 +2,7 @@
 // use the other two brokers. Each round has a new cluster, and kills the controller or another one.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
-import { Client } from '../../broker/harness.ts'
+import { Client } from '../../broker/fixture.ts'
 import { Api } from '../../broker/requests.ts'
 import type { Bench, Row } from '../bench.ts'
 import { createAssigned, withClient } from '../cluster/admin.ts'

@@ -26,7 +26,7 @@ import {
   deleteGroupsResponse,
 } from '../../../src/wire/messages/42-delete-groups.ts'
 import type { Input } from '../../../src/wire/schema.ts'
-import { bytes } from '../../services/groups/classic/harness.ts'
+import { bytes } from '../../services/groups/classic/fixture.ts'
 import { Broker } from '../../services/groups/fakes.ts'
 import { api, versionsOf } from './calls.ts'
 import { handlerOf } from './support.ts'

@@ -7,7 +7,7 @@ import * as listing from '../../../src/broker/handlers/46-list-partition-reassig
 import { updateFeaturesApi } from '../../../src/broker/handlers/57-update-features.ts'
 import { ListenerView } from '../../../src/broker/metadata/topic-view.ts'
 import { createClock } from '../../../src/platform/clock.ts'
-import { rig } from '../../cluster/decide/rig.ts'
+import { rig } from '../../cluster/decide/fixture.ts'
 import { Api } from '../requests.ts'
 import { ADVERTISED, ask, handlerOf } from './support.ts'
 

@@ -7,7 +7,7 @@ import { Writer } from '../../../src/base/writer.ts'
 import { readDataPoints } from '../../../src/broker/client-metrics/otlp.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { secured } from '../authorization/secured.ts'
-import { BrokerFixture, type Caller } from '../harness.ts'
+import { BrokerFixture, type Caller } from '../fixture.ts'
 import { Api } from '../requests.ts'
 import { alter, SUBSCRIPTION, via } from './support.ts'
 

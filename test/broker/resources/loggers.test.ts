@@ -1,7 +1,7 @@
 // Log levels that change at runtime (KIP-412).
 import { expect, test } from 'vitest'
 import { createLogger } from '../../../src/platform/logger.ts'
-import { BrokerFixture } from '../harness.ts'
+import { BrokerFixture } from '../fixture.ts'
 import { alter, described, listed, LOGGER } from './support.ts'
 
 test('an event follows its own level, or else that of the root logger', () => {

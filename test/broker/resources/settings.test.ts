@@ -11,7 +11,7 @@ import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { keptOpen } from '../../support/stores.ts'
-import { Client, openBroker } from '../harness.ts'
+import { Client, openBroker } from '../fixture.ts'
 import { Api } from '../requests.ts'
 import { alter, described, GROUP, limit, listed, SUBSCRIPTION, via } from './support.ts'
 

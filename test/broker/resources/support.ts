@@ -1,7 +1,7 @@
 // Requests for the settings of groups, subscriptions and loggers.
 import type { Input } from '../../../src/wire/schema.ts'
 import type { SimClient } from '../../simulator/client.ts'
-import type { Caller, Pair } from '../harness.ts'
+import type { Caller, Pair } from '../fixture.ts'
 import { Api } from '../requests.ts'
 
 /** Kafka's resource types. */

@@ -12,8 +12,8 @@ import { Operation, PatternType, Permission, ResourceType } from '../../../src/s
 import { deleteCommand } from '../../../src/security/acl/denial-log.ts'
 import { isProduction } from '../../tidy/layers.ts'
 import { readTree, sourceFile } from '../../tidy/tree.ts'
-import { runCli } from '../harness.ts'
-import { SecureFixture } from '../security/stage.ts'
+import { runCli } from '../../support/cli.ts'
+import { SecureFixture } from '../security/fixture.ts'
 import { adviceIn } from './collect.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }

@@ -4,7 +4,7 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { Client } from '../../../src/manage/client/client.ts'
-import { SecureFixture } from '../security/stage.ts'
+import { SecureFixture } from '../security/fixture.ts'
 import { GUIDE, LINK, resource, rule } from './samples.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { type RunningBroker, startBroker } from '../../../src/main.ts'
 import { suiteFolder } from '../../support/scratch.ts'
-import { runCli, type RunOptions } from '../harness.ts'
+import { runCli, type RunOptions } from '../../support/cli.ts'
 import { resource } from './samples.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 })

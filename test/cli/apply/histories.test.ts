@@ -9,7 +9,7 @@ import { DRIVERS, labelOf } from '../../../src/manage/apply/drivers/all.ts'
 import { revokedSubjects } from '../../../src/manage/client/admin/access.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { SecureFixture } from '../security/stage.ts'
+import { SecureFixture } from '../security/fixture.ts'
 import { resource, rule } from './samples.ts'
 
 const SEEDS = Number(process.env['APPLY_SEEDS'] ?? 2)

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } fro
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { LEASE } from '../../../src/manage/apply/lock.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
-import { SecureFixture } from '../security/stage.ts'
+import { SecureFixture } from '../security/fixture.ts'
 import { resource, rule } from './samples.ts'
 
 vi.setConfig({ hookTimeout: 120_000 })

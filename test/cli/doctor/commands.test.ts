@@ -10,7 +10,7 @@ import type { Finding } from '../../../src/cli/doctor/finding.ts'
 import { issueCertificate } from '../../../src/manage/secure/certificates.ts'
 import { startBroker, type StartBrokerOptions } from '../../../src/main.ts'
 import { newFolder, removeFolder } from '../../support/folders.ts'
-import { runCli } from '../harness.ts'
+import { runCli } from '../../support/cli.ts'
 
 const DAY_MS = 86_400_000
 const ANY_PORT = { host: '127.0.0.1', port: 0 }

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { metadata, produce } from '../../../src/manage/client/apis.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
-import { SecureFixture } from './stage.ts'
+import { SecureFixture } from './fixture.ts'
 
 const stage = new SecureFixture()
 

@@ -13,7 +13,7 @@ import {
   type CertificateRequest,
   issueCertificate,
 } from '../../../src/manage/secure/certificates.ts'
-import { SecureFixture } from './stage.ts'
+import { SecureFixture } from './fixture.ts'
 
 const HOUR_MS = 3_600_000
 const SESSION_MS = 2000

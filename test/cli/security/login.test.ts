@@ -12,8 +12,8 @@ import { changeLogins, readLogins } from '../../../src/cli/sign-on/saved.ts'
 import { isRetriable } from '../../../src/client/error.ts'
 import { Transport } from '../../../src/client/transport.ts'
 import { CLIENT_SECRET, TestProvider } from '../../edge/sign-on/provider.ts'
-import { runCli, type Outcome, type RunOptions } from '../harness.ts'
-import { SecureFixture } from './stage.ts'
+import { runCli, type Outcome, type RunOptions } from '../../support/cli.ts'
+import { SecureFixture } from './fixture.ts'
 
 const FILE = 'state/stratalog/logins.json'
 const PATIENT = { timeout: 60_000, interval: 200 }

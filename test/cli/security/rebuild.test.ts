@@ -1,6 +1,6 @@
 // Tests `topic rebuild-iceberg` on a secure broker with a directory as its bucket.
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { SecureFixture } from './stage.ts'
+import { SecureFixture } from './fixture.ts'
 
 const stage = new SecureFixture()
 const PATIENT_MS = 120_000

@@ -3,8 +3,8 @@ import { cpSync, renameSync } from 'node:fs'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
 import { resource } from '../apply/samples.ts'
-import { runCli } from '../harness.ts'
-import { SecureFixture } from './stage.ts'
+import { runCli } from '../../support/cli.ts'
+import { SecureFixture } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const stage = new SecureFixture()

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { startBroker } from '../../../src/main.ts'
 import { freeBasePort } from './ports.ts'
-import { SecureFixture } from './stage.ts'
+import { SecureFixture } from './fixture.ts'
 
 let stage: SecureFixture
 beforeEach(() => void (stage = new SecureFixture()))

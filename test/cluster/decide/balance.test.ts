@@ -17,7 +17,7 @@ import { Placer } from '../../../src/cluster/placement/placer.ts'
 import { LOCK_TOPIC } from '../../../src/cluster/topic-name.ts'
 import { sample } from '../../simulator/plan.ts'
 import { cluster, decided, fold, testPolicy, topic, uuid } from '../support.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 const GiB = 1024 * MiB
 

@@ -8,7 +8,7 @@ import { decodeEntry, encodeEntry } from '../../../src/cluster/records.ts'
 import { imageRecords } from '../../../src/cluster/snapshot.ts'
 import { topicSetting } from '../../../src/config/topic-settings.ts'
 import { fold, uuid, withBroker } from '../support.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 describe('failover', () => {
   it('fences a broker and spreads its partitions in one commit', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { encodeEntry } from '../../../src/cluster/records.ts'
 import { OFFSETS_TOPIC } from '../../../src/cluster/topic-name.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 /** A cluster with weak defaults, whose offsets topic has only `configs` as its overrides. */
 async function withOldOffsets(configs: Record<string, string>): Promise<ReturnType<typeof rig>> {

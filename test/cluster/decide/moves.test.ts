@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import { OFFSETS_TOPIC } from '../../../src/cluster/topic-name.ts'
 import { imbalance } from '../support.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 describe('the replication factor', () => {
   it('defaults to the number of brokers up to three, unless it is set', async () => {

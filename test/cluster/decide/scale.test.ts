@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import { imageDelta } from '../../../src/cluster/image-delta.ts'
 import { imbalance, topic } from '../support.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 setFlagsFromString('--expose-gc')
 const gc = runInNewContext('gc') as () => void

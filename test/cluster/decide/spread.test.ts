@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { HEALING_LEVEL } from '../../../src/cluster/decide/features.ts'
 import { STRATALOG_FEATURE } from '../../../src/wire/cluster-admin.ts'
-import { rig } from './rig.ts'
+import { rig } from './fixture.ts'
 
 const LATER_MS = 300_000
 

@@ -6,7 +6,7 @@ import type { Survey } from '../../../src/cluster/health/survey.ts'
 import { brokerReportOf } from '../../../src/cluster/health/survey.ts'
 import { brokersBehind, judge, stopRisks } from '../../../src/cluster/health/verdict.ts'
 import { lossProbability } from '../../../src/cluster/placement/copysets.ts'
-import { rig } from '../decide/rig.ts'
+import { rig } from '../decide/fixture.ts'
 
 interface Scene {
   readonly configs?: Record<string, string>

@@ -11,8 +11,8 @@ import type { TransactionList } from '../../../src/services/transactions/ports/a
 import { Api } from '../../broker/requests.ts'
 import { succeeded } from '../../simulator/client.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, HttpFixture, type Http } from '../cluster/stage.ts'
-import { ADMIN, basic, openFixture, statusOf } from '../secured/stage.ts'
+import { ORDERS, HttpFixture, type Http } from '../cluster/fixture.ts'
+import { ADMIN, basic, openFixture, statusOf } from '../secured/fixture.ts'
 import { jsonOf } from '../support.ts'
 import { leaveOpen } from './open-transaction.ts'
 

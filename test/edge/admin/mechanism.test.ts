@@ -6,14 +6,14 @@ import { startBroker } from '../../../src/main.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl/acl.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
-import { ADMIN, authWith, basic, bearer, doorAt, key, openFixture } from '../secured/stage.ts'
+import { ADMIN, authWith, basic, bearer, doorAt, key, openFixture } from '../secured/fixture.ts'
 import {
   passwordOf,
   statusOf,
   type Credentials,
   type Door,
   type Fixture,
-} from '../secured/stage.ts'
+} from '../secured/fixture.ts'
 import { jsonOf } from '../support.ts'
 
 const GROW = 'POST /v1/admin/topics/t/partitions'

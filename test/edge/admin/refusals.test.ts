@@ -1,8 +1,8 @@
 // Sends every admin route as each caller that must be refused, to a broker and through a gateway.
 // The routes and their bodies come from the OpenAPI document, so a new route is tested at once.
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { ADMIN, basic, bearer, doorOf, key, openFixture, statusOf } from '../secured/stage.ts'
-import type { Credentials, Door, Fixture } from '../secured/stage.ts'
+import { ADMIN, basic, bearer, doorOf, key, openFixture, statusOf } from '../secured/fixture.ts'
+import type { Credentials, Door, Fixture } from '../secured/fixture.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })

@@ -6,9 +6,9 @@ import { listed } from '../../../src/broker/http-admin/security/listing.ts'
 import { startBroker } from '../../../src/main.ts'
 import type { AuditPage, Listed, Rule } from '../../../src/ports/admin/security.ts'
 import type { Session } from '../../../src/ports/gateway/session.ts'
-import { ADMIN, GATEWAY_ALTERS, basic, bearer, doorAt, key } from '../secured/stage.ts'
-import { openFixture, ports, statusOf } from '../secured/stage.ts'
-import type { Credentials, Door, Fixture } from '../secured/stage.ts'
+import { ADMIN, GATEWAY_ALTERS, basic, bearer, doorAt, key } from '../secured/fixture.ts'
+import { openFixture, ports, statusOf } from '../secured/fixture.ts'
+import type { Credentials, Door, Fixture } from '../secured/fixture.ts'
 import { jsonOf, openGateway } from '../support.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../src/cluster/decide/features.ts'
 import type { TopicDetail } from '../../../src/ports/admin/topics.ts'
 import type { ResetPlan } from '../../../src/services/groups/ports/admin.ts'
-import { ORDERS, post, HttpFixture, type Http } from '../cluster/stage.ts'
+import { ORDERS, post, HttpFixture, type Http } from '../cluster/fixture.ts'
 import { JSON_BODY, jsonOf } from '../support.ts'
 
 const send = (http: Http, method: string, path: string, body?: unknown): Promise<Response> =>

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { RUN_ADMIN_TASK } from '../../../src/broker/http-admin/methods.ts'
 import type { ClusterStatus, Traffic } from '../../../src/ports/admin/cluster.ts'
 import type * as types from '../../../src/ports/admin/topics.ts'
-import { post, HttpFixture, type Http } from '../cluster/stage.ts'
+import { post, HttpFixture, type Http } from '../cluster/fixture.ts'
 import { JSON_BODY, jsonOf } from '../support.ts'
 
 const TOPICS = '/v1/admin/topics'

@@ -13,7 +13,7 @@ import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import * as header from '../../../src/record/header.ts'
 import { encodeHint } from '../../../src/tier/read-hint.ts'
-import { archiveTopic, PER_BATCH, replay, STEP_MS, withPage, type Archived } from './stage.ts'
+import { archiveTopic, PER_BATCH, replay, STEP_MS, withPage, type Archived } from './fixture.ts'
 import { watched } from './watched.ts'
 
 const store = openMemoryStore()

@@ -4,7 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
 import type { Upstream } from '../../../src/ports/upstream.ts'
 import * as header from '../../../src/record/header.ts'
-import type { Client } from '../../broker/harness.ts'
+import type { Client } from '../../broker/fixture.ts'
 import { fetch, listOffset, type TopicRef } from '../../broker/requests.ts'
 
 /** An upstream for one topic that records the offsets read. */

@@ -13,7 +13,7 @@ import { simCrypto } from '../../sim/crypto.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { wrapped } from '../../support/stores.ts'
-import { valuesOf, type Http } from '../cluster/stage.ts'
+import { valuesOf, type Http } from '../cluster/fixture.ts'
 
 type Name = 'main' | 'cold'
 type Fault = 'down' | 'hung' | 'slow' | 'damaged'

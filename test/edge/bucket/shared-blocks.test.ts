@@ -9,7 +9,7 @@ import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
 import type { Upstream } from '../../../src/ports/upstream.ts'
-import { archiveTopic, replay, type Archived } from './stage.ts'
+import { archiveTopic, replay, type Archived } from './fixture.ts'
 import { watched, type Watched } from './watched.ts'
 
 const ports = { clock: createClock(), crypto: createCrypto(), compression: createCompression() }

@@ -9,7 +9,7 @@ import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { kafkaUpstream, type KafkaUpstream } from './kafka-upstream.ts'
-import { PER_BATCH, replay, startFixture, STEP_MS, type Fixture } from './stage.ts'
+import { PER_BATCH, replay, startFixture, STEP_MS, type Fixture } from './fixture.ts'
 import { watched, type Watched } from './watched.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }

@@ -9,7 +9,7 @@ import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { startFakeS3, type FakeS3 } from '../../fakes/s3-server.ts'
 import { bundle, type Bundle } from '../../../infra/release/bundle.ts'
 import { openMiniflare } from '../worker.ts'
-import { archiveTopic, PER_BATCH, STEP_MS, type Archived } from './stage.ts'
+import { archiveTopic, PER_BATCH, STEP_MS, type Archived } from './fixture.ts'
 
 const keys = { accessKeyId: 'access-for-tests', secretAccessKey: 'secret-for-tests' }
 const store = openMemoryStore()

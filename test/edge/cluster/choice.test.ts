@@ -1,7 +1,7 @@
 // A gateway judges each broker and each kind of request on its own.
 import { describe, expect, test } from 'vitest'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
-import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './fixture.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 const TABLE = '/v1/tables/t'

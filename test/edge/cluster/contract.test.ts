@@ -10,7 +10,7 @@ import { Settings } from '../../../src/config/settings.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
-import { openBroker } from '../../broker/harness.ts'
+import { openBroker } from '../../broker/fixture.ts'
 import { upstreamContract, type UpstreamFixture } from '../../contract/upstream.ts'
 
 const SETTINGS = {

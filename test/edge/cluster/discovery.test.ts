@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { advertisedUrl, type Fetch } from '../../../edge/upstream/discovery.ts'
 import { startBroker } from '../../../src/main.ts'
-import { ORDERS, HttpFixture, post, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, type Http } from './fixture.ts'
 
 async function writeAll(http: Http): Promise<void> {
   for (const partition of [0, 1, 2]) expect((await post(http, partition, 'a')).status).toBe(200)

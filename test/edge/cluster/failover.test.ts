@@ -1,7 +1,7 @@
 // Uses the HTTP routes of a simulated cluster while the leader dies, hangs, stops or is cut off.
 import { describe, expect, test } from 'vitest'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './fixture.ts'
 
 const FAULTS = {
   killed: (cluster: SimCluster) => cluster.machine(1).kill(),

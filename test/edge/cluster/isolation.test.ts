@@ -6,11 +6,11 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { crc32c } from '../../../src/base/crc32c.ts'
 import * as header from '../../../src/record/header.ts'
 import type { Partition } from '../../../src/replication/partition.ts'
-import { batchOf, batchesIn } from '../../broker/harness.ts'
+import { batchOf, batchesIn } from '../../broker/fixture.ts'
 import { readAll } from '../../record/support.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { watched } from '../bucket/watched.ts'
-import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './fixture.ts'
 
 const PARTITION = `${ORDERS}/partitions/0`
 const RECORDS = `${PARTITION}/records`

@@ -7,7 +7,7 @@ import { buildBatch } from '../../../src/record/builder.ts'
 import { Api } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
-import { ORDERS, HttpFixture, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, valuesOf, type Http } from './fixture.ts'
 
 const TABLE = '/v1/tables/t'
 const JSON_TYPE = { 'content-type': 'application/json' }

@@ -6,7 +6,7 @@ import { QUEUE_FEATURE } from '../../../src/cluster/decide/features.ts'
 import { Api } from '../../broker/requests.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { GROUP, ShareConsumer } from '../../services/queues/consumer.ts'
-import { ORDERS, HttpFixture, post, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, type Http } from './fixture.ts'
 
 const QUEUE = `${ORDERS}/queues/workers`
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)

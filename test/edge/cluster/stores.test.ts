@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { SimBucket } from '../../sim/object-store.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { restoreTo } from '../../simulator/restored.ts'
-import { ORDERS, HttpFixture, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, valuesOf, type Http } from './fixture.ts'
 
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
 

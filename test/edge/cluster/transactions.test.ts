@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { TRANSACTION_FEATURE } from '../../../src/cluster/decide/features.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
-import { ORDERS, HttpFixture, post, valuesOf, type Http } from './stage.ts'
+import { ORDERS, HttpFixture, post, valuesOf, type Http } from './fixture.ts'
 
 const BROKERS = [1, 2, 3].map((id) => `http://b${id}:8080`)
 const RECEIPTS = '__http_transactions'

@@ -5,10 +5,10 @@ import { expect, it, onTestFinished } from 'vitest'
 import { REFRESH_MS } from '../../../edge/policy/policy-cache.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import type { Acl } from '../../../src/security/acl/acl.ts'
-import { batchOf, type Client } from '../../broker/harness.ts'
+import { batchOf, type Client } from '../../broker/fixture.ts'
 import { Api, fetch as fetchRecords, listOffset, produce } from '../../broker/requests.ts'
-import { ADMIN, basic, key, openFixture, statusOf } from './stage.ts'
-import type { Credentials, Door, Fixture } from './stage.ts'
+import { ADMIN, basic, key, openFixture, statusOf } from './fixture.ts'
+import type { Credentials, Door, Fixture } from './fixture.ts'
 
 const ROUNDS = Number(process.env['AGREEMENT_ROUNDS'] ?? 1)
 const USERS = ['ann', 'bob', 'cat', 'dan']

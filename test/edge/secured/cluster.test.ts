@@ -8,8 +8,8 @@ import { Snapshots, type SnapshotsDeps } from '../../../src/broker/tier/snapshot
 import { startBroker } from '../../../src/main.ts'
 import { POLICY_HEARTBEAT_MS } from '../../../src/security/gateway-policy.ts'
 import { newestSnapshot } from '../../../src/tier/bucket/snapshot.ts'
-import { openBroker } from '../../broker/harness.ts'
-import { ADMIN, basic, openFixture, ports, statusOf } from './stage.ts'
+import { openBroker } from '../../broker/fixture.ts'
+import { ADMIN, basic, openFixture, ports, statusOf } from './fixture.ts'
 
 it('a gateway discovers secured brokers and gets the policy from any of them', async () => {
   const stage = await openFixture({

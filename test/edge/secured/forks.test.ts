@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { producerOf, recordsOf, type Created } from '../../../edge/streams/log/entries.ts'
 import { build } from '../../record/support.ts'
-import { ADMIN, key, openFixture, ports, statusOf } from './stage.ts'
+import { ADMIN, key, openFixture, ports, statusOf } from './fixture.ts'
 
 it.each([
   ['', 'payments'],

@@ -20,8 +20,8 @@ import {
   passwordOf,
   ports,
   statusOf,
-} from './stage.ts'
-import type { Credentials, Door, Fixture } from './stage.ts'
+} from './fixture.ts'
+import type { Credentials, Door, Fixture } from './fixture.ts'
 
 const PLACES = ['broker', 'gateway', 'worker'] as const
 const READ = 'GET /v1/topics/orders/partitions/0/records?limit=1'

@@ -23,7 +23,7 @@ import {
   securedSettings,
   statusOf,
   type Fixture,
-} from './stage.ts'
+} from './fixture.ts'
 
 vi.setConfig({ testTimeout: 90_000, hookTimeout: 60_000 })
 

@@ -8,8 +8,8 @@ import { Operation } from '../../../src/security/acl/acl.ts'
 import type { BrokerSecurity } from '../../../src/security/gateway-policy.ts'
 import type { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { openGateway } from '../support.ts'
-import { ADMIN, basic, bearer, key, openFixture, ports, statusOf } from './stage.ts'
-import type { Credentials, Door, Fixture } from './stage.ts'
+import { ADMIN, basic, bearer, key, openFixture, ports, statusOf } from './fixture.ts'
+import type { Credentials, Door, Fixture } from './fixture.ts'
 
 const { READ, WRITE, CREATE, DELETE, DESCRIBE, ALTER_CONFIGS, ALL } = Operation
 const [TOPIC, GROUP, CLUSTER] = [2, 3, 4]

@@ -5,7 +5,7 @@ import { STALE_MS } from '../../../edge/policy/policy-cache.ts'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import { must } from '../../../src/base/assert.ts'
 import { listSnapshots, newestSnapshot, putSnapshot } from '../../../src/tier/bucket/snapshot.ts'
-import { ADMIN, basic, key, openFixture, ports, statusOf, type Fixture } from './stage.ts'
+import { ADMIN, basic, key, openFixture, ports, statusOf, type Fixture } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
 

@@ -1,7 +1,7 @@
 // Checks the rights and quotas of queues, at a broker and at a gateway.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './stage.ts'
+import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './fixture.ts'
 
 let stage: Fixture
 

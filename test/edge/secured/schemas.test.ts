@@ -4,11 +4,11 @@ import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker } from '../../../src/main.ts'
 import { Operation, Permission } from '../../../src/security/acl/acl.ts'
-import { runCli } from '../../cli/harness.ts'
+import { runCli } from '../../support/cli.ts'
 import { avro } from '../../services/schemas/registry/support.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, authWith, basic, key, openFixture, passwordOf, statusOf } from './stage.ts'
-import type { Door, Fixture } from './stage.ts'
+import { ADMIN, authWith, basic, key, openFixture, passwordOf, statusOf } from './fixture.ts'
+import type { Door, Fixture } from './fixture.ts'
 
 const { READ, WRITE, ALL } = Operation
 let stage: Fixture

@@ -15,7 +15,7 @@ import {
   statusOf,
   type Door,
   type Fixture,
-} from './stage.ts'
+} from './fixture.ts'
 
 const { READ, WRITE, CREATE, ALTER_CONFIGS } = Operation
 let stage: Fixture

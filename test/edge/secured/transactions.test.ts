@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { jsonOf } from '../support.ts'
-import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './stage.ts'
+import { ADMIN, basic, openFixture, statusOf, type Door, type Fixture } from './fixture.ts'
 
 const POST = 'POST /v1/transactions'
 const { READ, WRITE } = Operation

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { streamRoutes, sweepStreams } from '../../../edge/streams/routes.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
-import { openBroker } from '../../broker/harness.ts'
+import { openBroker } from '../../broker/fixture.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { Client, depsOver, gatewayOver, AdjustableClock } from './support.ts'
 

@@ -6,7 +6,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import type { Upstream } from '../../../src/ports/upstream.ts'
 import { build, utf8 } from '../../record/support.ts'
-import { openBroker, recordsIn } from '../../broker/harness.ts'
+import { openBroker, recordsIn } from '../../broker/fixture.ts'
 import { Client, gatewayOver } from './support.ts'
 
 let broker: Broker

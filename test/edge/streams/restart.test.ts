@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
 import { serve, type HttpServer } from '../../../src/platform/http-server.ts'
-import { openBroker } from '../../broker/harness.ts'
+import { openBroker } from '../../broker/fixture.ts'
 import { testFolder } from '../../support/scratch.ts'
 import { gatewayOver } from './support.ts'
 

@@ -2,7 +2,7 @@
 // the leader or coordinator, so each request must name only one partition or group.
 import { setTimeout as pause } from 'node:timers/promises'
 import { must } from '../../../src/base/assert.ts'
-import type { Caller, Client } from '../../broker/harness.ts'
+import type { Caller, Client } from '../../broker/fixture.ts'
 import { RETRIABLE } from '../../simulator/client.ts'
 
 const RETRY_FOR_MS = 60_000

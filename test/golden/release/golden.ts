@@ -13,7 +13,7 @@ import { openDisk } from '../../../src/platform/disk.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
-import { Client, copyLiveDirectory, openBroker } from '../../broker/harness.ts'
+import { Client, copyLiveDirectory, openBroker } from '../../broker/fixture.ts'
 import { newFolder, removeFolder } from '../../support/folders.ts'
 import type { GoldenState } from './state.ts'
 

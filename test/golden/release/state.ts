@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
-import type { Caller } from '../../broker/harness.ts'
-import { batchesIn } from '../../broker/harness.ts'
+import type { Caller } from '../../broker/fixture.ts'
+import { batchesIn } from '../../broker/fixture.ts'
 import { Api, fetch, type TopicRef } from '../../broker/requests.ts'
 import { until } from '../../support/wait.ts'
 

@@ -4,7 +4,7 @@
 // https://cloud.google.com/storage/docs/access-control/iam-json
 import { generateKeyPairSync, hash, sign, verify } from 'node:crypto'
 import { must } from '../../../src/base/assert.ts'
-import { freePort } from '../../interop/ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { startFakeGcs } from '../../stores/fake-gcs.ts'
 import { Middlebox, type ProxiedRequest, type Rule } from '../tier-clouds/middlebox.ts'
 import { endpointOf } from '../tier-clouds/refusals.ts'

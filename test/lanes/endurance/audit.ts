@@ -9,7 +9,7 @@ import type { Load } from './load/load.ts'
 import { QUEUE, isBad } from './load/records.ts'
 import { OWNERS, accountsAfter, keysOf, type Account } from './load/tables.ts'
 import { CUSTOMERS, Reading, STREAMS, customerOf, itemOf, type Item } from './load/tally.ts'
-import { GATEWAYS, WEST } from './site.ts'
+import { GATEWAYS, WEST } from './fixture.ts'
 
 /** As in kafka.py. */
 const PROFILE_KEYS = 500

@@ -12,8 +12,8 @@ import { checkProfiles, checkReached, deadJobsOf, recordsOf } from './audit.ts'
 import type { Load } from './load/load.ts'
 import { QUEUE } from './load/records.ts'
 import { Reading, STREAMS, type Item, type Jobs } from './load/tally.ts'
-import { EAST, GATEWAYS, RESTORED, UPLOAD_LAG_MS, WEST, WORKER } from './site.ts'
-import type { Region } from './site.ts'
+import { EAST, GATEWAYS, RESTORED, UPLOAD_LAG_MS, WEST, WORKER } from './fixture.ts'
+import type { Region } from './fixture.ts'
 
 type Counts = ReadonlyMap<string, number>
 

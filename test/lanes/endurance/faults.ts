@@ -7,7 +7,7 @@ import { drawCorruption } from '../../simulator/faults/corruption.ts'
 import { pick, sample } from '../../simulator/plan.ts'
 import { untilNone } from '../../support/wait.ts'
 import { applyDamage, snapshotOf } from '../cluster-damage/file-damage.ts'
-import { EAST, GATEWAYS, WEST, WORKER, type Fixture } from './site.ts'
+import { EAST, GATEWAYS, WEST, WORKER, type Fixture } from './fixture.ts'
 
 /** The processes whose memory and descriptors must level off. */
 export const SURVIVORS: readonly string[] = ['east-3', 'gateway-2', WEST, WORKER]

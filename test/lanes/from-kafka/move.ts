@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { must } from '../../../src/base/assert.ts'
 import { KafkaHome } from '../../bench/kafka/kafka.ts'
-import { freePort } from '../../interop/ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { run, sweep } from '../../bench/process.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 

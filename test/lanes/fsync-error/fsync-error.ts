@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { freePort } from '../../interop/ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { newFolder, removeFolder } from '../../support/folders.ts'
 import { untilNone } from '../../support/wait.ts'
 import { BrokerProcess, Load, cli } from '../support/durability.ts'

@@ -21,9 +21,9 @@ import {
   directory,
   DOMAIN,
   download,
-} from './stage.ts'
-import { untilPasses, frame, get, installOperator, isFull, pathOf, read, shell } from './stage.ts'
-import { field, isSkipped, startsReleased, startFixture, STRIMZI, underKills } from './stage.ts'
+} from './fixture.ts'
+import { untilPasses, frame, get, installOperator, isFull, pathOf, read, shell } from './fixture.ts'
+import { field, isSkipped, startsReleased, startFixture, STRIMZI, underKills } from './fixture.ts'
 
 const [, example = ''] =
   /```yaml cluster\n([^`]+)/.exec(readFileSync('docs/deploy/operator.md', 'utf8')) ?? []

@@ -20,7 +20,7 @@ import { untilNone } from '../../support/wait.ts'
 import { send, startControlPlane } from '../helm/control-plane.ts'
 import { succeeds } from '../image/container.ts'
 import { ok, run } from '../image/image.ts'
-import { apply, change, CLUSTER, directory, field, frame, get, shell } from './stage.ts'
+import { apply, change, CLUSTER, directory, field, frame, get, shell } from './fixture.ts'
 
 /** Texts that one YAML schema or another takes for something else. */
 const TEXTS = [

@@ -15,8 +15,8 @@ import {
   DOMAIN,
   download,
   untilPasses,
-} from './stage.ts'
-import { get, pathOf, read, shell, STRIMZI } from './stage.ts'
+} from './fixture.ts'
+import { get, pathOf, read, shell, STRIMZI } from './fixture.ts'
 
 const MEMORY_MIB_MAX = 150
 

@@ -6,9 +6,9 @@ import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { workerOnR2 } from '../../edge/app/gateways.ts'
 import { TIERED, WAIT, fill, reject, untilStored, type Send } from '../../edge/bucket/filled.ts'
-import { addUser, checkView, openAs, openPage, screenshot } from './harness.ts'
-import { sharedSecuredBroker, startCluster, startGateway } from './harness.ts'
-import type { Cluster, Server } from './harness.ts'
+import { addUser, checkView, openAs, openPage, screenshot } from './fixture.ts'
+import { sharedSecuredBroker, startCluster, startGateway } from './fixture.ts'
+import type { Cluster, Server } from './fixture.ts'
 import { newFolder } from './support/scratch.ts'
 
 const DAY_MS = 86_400_000

@@ -4,8 +4,8 @@ import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { formatTime } from '../../../edge/console/ui/format.ts'
 import { Queue } from '../../../src/client/client.ts'
-import { checkView, openAs, openPage, readerOf, sharedBroker } from './harness.ts'
-import { sharedSecuredBroker, type Cluster } from './harness.ts'
+import { checkView, openAs, openPage, readerOf, sharedBroker } from './fixture.ts'
+import { sharedSecuredBroker, type Cluster } from './fixture.ts'
 
 /** Each partition has a record at every second from this full minute on. */
 const FIRST_MS = new Date().setSeconds(0, 0) - 60_000

@@ -1,6 +1,6 @@
 // Clicks through the Links area of a cluster that mirrors another.
 import { expect, onTestFinished, test } from 'vitest'
-import { checkView, openPage, startCluster } from './harness.ts'
+import { checkView, openPage, startCluster } from './fixture.ts'
 
 test('an operator reads a remedy, pauses and resumes a link, and finds its mirror', async () => {
   const [east, west] = [await startCluster(), await startCluster()]

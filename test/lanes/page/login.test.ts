@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { addUser, checkView, logIn, openAs, openPage, readerOf } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker, startGateway } from './harness.ts'
+import { addUser, checkView, logIn, openAs, openPage, readerOf } from './fixture.ts'
+import { sharedBroker, sharedSecuredBroker, startGateway } from './fixture.ts'
 
 const STORED = 'sessionStorage.length + localStorage.length + document.cookie.length'
 

@@ -1,7 +1,7 @@
 // Tests the overview: an empty cluster, a broker's death, and a gateway over a bucket alone.
 import { execFileSync } from 'node:child_process'
 import { expect, onTestFinished, test } from 'vitest'
-import { checkView, openPage, screenshot, startCluster, startGateway } from './harness.ts'
+import { checkView, openPage, screenshot, startCluster, startGateway } from './fixture.ts'
 
 test('the overview welcomes, and follows a cluster through the death of two brokers', async () => {
   const cluster = await startCluster({

@@ -1,7 +1,7 @@
 // Shows real processors: one that has failed, and one whose window waits.
 import { expect, test } from 'vitest'
 import { processor } from '../../../src/process/process.ts'
-import { checkView, openPage, sharedBroker } from './harness.ts'
+import { checkView, openPage, sharedBroker } from './fixture.ts'
 
 test('a processor shows its graph, its lag and its error', async () => {
   const broker = await sharedBroker()

@@ -6,9 +6,9 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { checkView, logIn, openPage, readerOf, screenshot } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker, startCluster, startGateway } from './harness.ts'
-import type { Server } from './harness.ts'
+import { checkView, logIn, openPage, readerOf, screenshot } from './fixture.ts'
+import { sharedBroker, sharedSecuredBroker, startCluster, startGateway } from './fixture.ts'
+import type { Server } from './fixture.ts'
 import { kafkaOf } from './support/kafka.ts'
 
 const order = (id: number): object => ({

@@ -1,7 +1,7 @@
 // Clicks through the Schemas area. The registry's routes check what the clicks have stored.
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { checkView, openAs, readerOf, screenshot, sharedSecuredBroker } from './harness.ts'
+import { checkView, openAs, readerOf, screenshot, sharedSecuredBroker } from './fixture.ts'
 
 const click = (page: Page, name: string): Promise<void> =>
   page.getByRole('button', { name, exact: true }).last().click()

@@ -1,8 +1,8 @@
 // Clicks through the views of security as an administrator, as a reader, and on an open broker.
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { addUser, checkView, openAs, openPage, readerOf, screenshot } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker } from './harness.ts'
+import { addUser, checkView, openAs, openPage, readerOf, screenshot } from './fixture.ts'
+import { sharedBroker, sharedSecuredBroker } from './fixture.ts'
 
 const NAME = '<b>zoë'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { checkView, openPage, sharedBroker } from './harness.ts'
+import { checkView, openPage, sharedBroker } from './fixture.ts'
 import { closePages } from './support/browser.ts'
 
 test('the navigation works by keyboard and on a phone', async () => {

@@ -1,8 +1,8 @@
 // Clicks through the Tables area. The table's routes check what the clicks have stored.
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
-import { checkView, openAs, openPage, readerOf, screenshot } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker, type Server } from './harness.ts'
+import { checkView, openAs, openPage, readerOf, screenshot } from './fixture.ts'
+import { sharedBroker, sharedSecuredBroker, type Server } from './fixture.ts'
 
 const click = (page: Page, name: string): Promise<void> =>
   page.getByRole('button', { name, exact: true }).last().click()

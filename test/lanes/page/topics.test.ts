@@ -3,8 +3,8 @@
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import type { PartitionList } from '../../../src/ports/admin/topics.ts'
-import { checkView, openAs, openPage, readerOf } from './harness.ts'
-import { sharedBroker, sharedSecuredBroker, startGateway } from './harness.ts'
+import { checkView, openAs, openPage, readerOf } from './fixture.ts'
+import { sharedBroker, sharedSecuredBroker, startGateway } from './fixture.ts'
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
 const tab = (page: Page, name: string) =>

@@ -2,7 +2,7 @@
 // the inherited steps have been retired.
 import { deepStrictEqual } from 'node:assert'
 import type * as Library from '../../../src/process/process.ts'
-import type { Fixture } from './site.ts'
+import type { Fixture } from './fixture.ts'
 
 /** Runs three programs in turn, each on one part of the input. The roots are checkouts. */
 export async function retireInherited(

@@ -7,7 +7,7 @@ import { shuffleTopicOf } from '../../../src/process/runtime/layout.ts'
 import { Brokers, internalOf } from '../cluster/brokers.ts'
 import { addressOf } from '../cluster/network.ts'
 import { retireInherited } from './quotes.ts'
-import { Fixture, type Results, type Worker } from './site.ts'
+import { Fixture, type Results, type Worker } from './fixture.ts'
 
 interface Scenario {
   readonly mode: 'run' | 'step'

@@ -1,7 +1,7 @@
 // A real Redis for the tests of this lane, on a free port and with nothing on any disk.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { freePort } from '../../interop/ports.ts'
+import { freePort } from '../../support/ports.ts'
 
 /** A running Redis server. */
 export interface RedisServer {

@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { KafkaHome, type KafkaTarget } from '../../bench/kafka/kafka.ts'
-import { runCli } from '../../cli/harness.ts'
-import { freePort } from '../../interop/ports.ts'
+import { runCli } from '../../support/cli.ts'
+import { freePort } from '../../support/ports.ts'
 import { PATIENT, openRegion, type Region } from './region.ts'
 
 const LONG = { timeout: 600_000 }

@@ -5,7 +5,7 @@ import { openSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
-import { SecureFixture } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/fixture.ts'
 
 /** The options of a wait for a link. */
 export const PATIENT = { timeout: 90_000, interval: 200 }

@@ -12,7 +12,12 @@ import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { pick } from '../../simulator/plan.ts'
 import { Drill } from '../../simulator/regions/drill.ts'
 import { drawPlan } from '../../simulator/regions/plan.ts'
-import { LINK, type Host, type Region, type RegionsFixture } from '../../simulator/regions/world.ts'
+import {
+  LINK,
+  type Host,
+  type Region,
+  type RegionsFixture,
+} from '../../simulator/regions/fixture.ts'
 import type { Scale } from '../../simulator/restore/layout.ts'
 import { Brokers, internalOf, kafkaOf } from '../cluster/brokers.ts'
 import { addressOf, direct } from '../cluster/network.ts'

@@ -11,9 +11,14 @@ import { Kafka, logLevel } from 'kafkajs'
 import type { Prng } from '../../../src/base/prng.ts'
 import { peerFlags } from '../../interop/peers.ts'
 import { pick } from '../../simulator/plan.ts'
-import { Unavailable, persist } from '../../simulator/restore/site.ts'
-import type { Http, KafkaProducer, Restore, RestoreFixture } from '../../simulator/restore/site.ts'
-import { freePort } from '../../interop/ports.ts'
+import { Unavailable, persist } from '../../simulator/restore/fixture.ts'
+import type {
+  Http,
+  KafkaProducer,
+  Restore,
+  RestoreFixture,
+} from '../../simulator/restore/fixture.ts'
+import { freePort } from '../../support/ports.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
 import { BrokerProcess } from '../support/durability.ts'
 

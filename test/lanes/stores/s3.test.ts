@@ -1,7 +1,7 @@
 import { afterAll } from 'vitest'
 import { objectStoreContract } from '../../contract/object-store.ts'
 import { openOverFetch } from '../../stores/over-fetch.ts'
-import { rigOn } from '../../stores/rig.ts'
+import { rigOn } from '../../stores/fixture.ts'
 import { startStoreServer, type StoreServer } from '../../stores/server.ts'
 
 for (const name of ['versitygw', 'rgw'] as const) {

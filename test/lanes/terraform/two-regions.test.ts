@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import type { LinkStatus } from '../../../src/services/links/ports/links.ts'
-import { SecureFixture } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/fixture.ts'
 
 const README = readFileSync('terraform/examples/aws-two-regions/README.md', 'utf8')
 const PATIENT = { timeout: 120_000, interval: 200 }

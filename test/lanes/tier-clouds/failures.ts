@@ -28,7 +28,7 @@ import {
   stopCleanly,
   type Environment,
   type BucketAccess,
-} from './stage.ts'
+} from './fixture.ts'
 
 const TOPIC = 'orders'
 const RECORDS = 40

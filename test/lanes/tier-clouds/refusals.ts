@@ -8,7 +8,7 @@ import {
 import { AwsClient } from 'aws4fetch'
 import type { StoreServer, StoreServerName } from '../../stores/server.ts'
 import type { StubResponse, ProxiedRequest, Rule } from './middlebox.ts'
-import type { Environment } from './stage.ts'
+import type { Environment } from './fixture.ts'
 
 /** Credentials and a proxy rule that restrict or degrade a store. */
 export interface Refusal {

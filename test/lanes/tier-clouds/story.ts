@@ -23,7 +23,7 @@ import {
   stopCleanly,
   verifyBucket,
   type ArchivedPartition,
-} from './stage.ts'
+} from './fixture.ts'
 
 const MiB = 1 << 20
 const name = (process.argv[2] ?? 'azurite') as StoreServerName

@@ -11,7 +11,7 @@ import { CODECS } from '../../../src/ports/compression.ts'
 import * as header from '../../../src/record/header.ts'
 import { build, utf8 } from '../../record/support.ts'
 import { crypto, joined, MemoryFile } from '../batches.ts'
-import { CompactedFixture, runToEnd, cleanerTools, compacted, recordsOf, split } from './bed.ts'
+import { CompactedFixture, runToEnd, cleanerTools, compacted, recordsOf, split } from './fixture.ts'
 
 /** Offsets that can be read. */
 const offsets = async (bed: CompactedFixture): Promise<number[]> =>

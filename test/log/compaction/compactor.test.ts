@@ -4,8 +4,8 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import type { Compactor } from '../../../src/log/compaction/compactor.ts'
 import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import type { DiskCall } from '../../sim/disk-faults.ts'
-import { partition } from '../store-harness.ts'
-import { CompactedFixture, compacted } from './bed.ts'
+import { partition } from '../fixture.ts'
+import { CompactedFixture, compacted } from './fixture.ts'
 
 const open: { bed: CompactedFixture; compactor: Compactor }[] = []
 

@@ -10,10 +10,10 @@ import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
-import { MODES } from '../store-harness.ts'
+import { MODES } from '../fixture.ts'
 import type { ScenarioShape } from '../crash-checks.ts'
-import type { DecodedRecord } from './bed.ts'
-import { CompactedFixture, checkOutcome, compacted } from './bed.ts'
+import type { DecodedRecord } from './fixture.ts'
+import { CompactedFixture, checkOutcome, compacted } from './fixture.ts'
 
 /** Event counts, which show that a run exercised the code. */
 export interface CompactedCounts {

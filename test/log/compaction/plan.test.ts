@@ -8,7 +8,7 @@ import {
   planCompaction,
 } from '../../../src/log/compaction/plan.ts'
 import type { CompactionSegment } from '../../../src/log/compaction/plan.ts'
-import { rules } from './bed.ts'
+import { rules } from './fixture.ts'
 
 interface Shape {
   readonly clean?: number

@@ -7,7 +7,7 @@ import { layoutOf } from '../../../src/log/encrypted/encrypted-disk.ts'
 import { hasKeyHeader } from '../../../src/log/encrypted/file-keys.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { SimTelemetry } from '../../sim/telemetry.ts'
-import { LogFixture, TINY } from '../store-harness.ts'
+import { LogFixture, TINY } from '../fixture.ts'
 import { diskEncryption } from './support.ts'
 
 const prng = new Prng(1)

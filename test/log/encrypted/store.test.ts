@@ -8,7 +8,7 @@ import { segmentPath } from '../../../src/log/segment/segment.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { crypto, makeBatch } from '../batches.ts'
 import { noCounts, runScenario } from '../crash-checks.ts'
-import { LogFixture, TINY, partition } from '../store-harness.ts'
+import { LogFixture, TINY, partition } from '../fixture.ts'
 import { runScenario as runTruncations } from '../truncation/scenario.ts'
 import { encrypted } from './support.ts'
 

@@ -16,7 +16,7 @@ import type { Disk } from '../../../src/ports/disk.ts'
 import { parseMetrics } from '../../platform/exposition-parser.ts'
 import { Scheduler, SimClock } from '../../sim/clock.ts'
 import { crypto, makeBatch } from '../batches.ts'
-import { settings as baseSettings } from '../store-harness.ts'
+import { settings as baseSettings } from '../fixture.ts'
 
 const CHECK_MS = 300_000
 const DAY_MS = 86_400_000

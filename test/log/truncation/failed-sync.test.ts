@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { GiB, MiB, offset } from '../../../src/base/units.ts'
 import { SimFile } from '../../sim/disk-file.ts'
-import { LogFixture, TINY } from '../store-harness.ts'
+import { LogFixture, TINY } from '../fixture.ts'
 
 const options = {
   ...TINY,

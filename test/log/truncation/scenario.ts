@@ -11,7 +11,7 @@ import { encodeProducers } from '../../../src/log/state/producer-snapshot.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import { filler, joined, makeBatch } from '../batches.ts'
-import { LogFixture, MODES, Model, TINY, partition, settings } from '../store-harness.ts'
+import { LogFixture, MODES, Model, TINY, partition, settings } from '../fixture.ts'
 import type { History, Item, Loss } from './history.ts'
 import { bytesOf, countUpTo, emptyHistory, match, stateAfter } from './history.ts'
 

@@ -9,8 +9,8 @@ import { partitionDirectory } from '../../../src/log/store/log-host.ts'
 import { SimFile } from '../../sim/disk-file.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { makeBatch, makeMarker } from '../batches.ts'
-import { CompactedFixture, recordsOf, split } from '../compaction/bed.ts'
-import { LogFixture, MODES, TINY, partition } from '../store-harness.ts'
+import { CompactedFixture, recordsOf, split } from '../compaction/fixture.ts'
+import { LogFixture, MODES, TINY, partition } from '../fixture.ts'
 
 /** Cuts the power, after a shutdown if `clean` is set. Partitions in `left` stay closed. */
 async function restart(h: LogFixture, clean = false, left: number[] = []): Promise<LogFixture> {

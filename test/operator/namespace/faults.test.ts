@@ -4,7 +4,18 @@ import { ApiError } from '../../../infra/operator/kube.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import type { Type } from '../../../src/manage/apply/model.ts'
 import { rule } from '../../cli/apply/samples.ts'
-import { api, create, DELETES, get, kube, logsIn, pass, stage, useFixture, verdict } from './rig.ts'
+import {
+  api,
+  create,
+  DELETES,
+  get,
+  kube,
+  logsIn,
+  pass,
+  stage,
+  useFixture,
+  verdict,
+} from './fixture.ts'
 
 useFixture()
 

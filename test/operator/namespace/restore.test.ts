@@ -3,8 +3,8 @@ import { beforeAll, expect, test } from 'vitest'
 import { core, Kube, type KubeObject } from '../../../infra/operator/kube.ts'
 import type { Reported } from '../../../infra/operator/status.ts'
 import { rule } from '../../cli/apply/samples.ts'
-import { api, create, DELETES, get, kube, logsIn, named, pass } from './rig.ts'
-import { settled, stage, useFixture, verdict } from './rig.ts'
+import { api, create, DELETES, get, kube, logsIn, named, pass } from './fixture.ts'
+import { settled, stage, useFixture, verdict } from './fixture.ts'
 
 useFixture()
 

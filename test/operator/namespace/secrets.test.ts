@@ -17,7 +17,7 @@ import {
   useFixture,
   verdict,
   warnings,
-} from './rig.ts'
+} from './fixture.ts'
 
 useFixture()
 

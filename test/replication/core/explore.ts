@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import type { Scenario } from './model-controller.ts'
 import type { Step } from './replica-table.ts'
 import { at, Visited } from './tables.ts'
-import { isLimited, type State, Model } from './world.ts'
+import { isLimited, type State, Model } from './model.ts'
 
 /** The result of an exploration. */
 export interface Finding {

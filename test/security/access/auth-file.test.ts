@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { followAuthFile } from '../../../edge/auth/auth-file.ts'
 import { guardOf, parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { createGateway } from '../../../edge/gateway.ts'
-import { authWith, doorOf, key, ports, statusOf } from '../../edge/secured/stage.ts'
+import { authWith, doorOf, key, ports, statusOf } from '../../edge/secured/fixture.ts'
 import { openGateway } from '../../edge/support.ts'
 
 test('A broken, empty, missing or half-written file changes nothing, and a valid one all', async () => {

@@ -1,8 +1,8 @@
 // A provider's names and groups, at a broker and a gateway whose auth file lists the same issuer.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { bearer, statusOf, type Credentials } from '../../edge/secured/stage.ts'
+import { bearer, statusOf, type Credentials } from '../../edge/secured/fixture.ts'
 import { CLAIMS } from '../sasl/issuer.ts'
-import { Fixture, authFor, tokensOf } from './site.ts'
+import { Fixture, authFor, tokensOf } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const POLL = { interval: 100, timeout: 20_000 }

@@ -8,8 +8,16 @@ import { BrokerConnection } from '../../../src/kafka-connection/connection.ts'
 import { dialerOf } from '../../../src/manage/client/dialer.ts'
 import { alterUserScramCredentials } from '../../../src/manage/client/security-apis.ts'
 import { brokerSetting } from '../../../src/config/broker-settings.ts'
-import { bearer, statusOf, type Credentials, type Door } from '../../edge/secured/stage.ts'
-import { BROKERS, HEAD, MECHANISMS, Fixture, authFor, tokensOf, type Credential } from './site.ts'
+import { bearer, statusOf, type Credentials, type Door } from '../../edge/secured/fixture.ts'
+import {
+  BROKERS,
+  HEAD,
+  MECHANISMS,
+  Fixture,
+  authFor,
+  tokensOf,
+  type Credential,
+} from './fixture.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 })
 

@@ -1,6 +1,6 @@
 // Tests request_percentage on a real clock, because requests take no virtual time.
 import { expect, test } from 'vitest'
-import { BrokerFixture, batchOf } from '../../broker/harness.ts'
+import { BrokerFixture, batchOf } from '../../broker/fixture.ts'
 import { Api, createTopic, fetchBody, produceBody } from '../../broker/requests.ts'
 
 test('The request quota throttles every kind of response, and no other client', async () => {

@@ -4,9 +4,9 @@ import net from 'node:net'
 import { Kafka, Partitioners, logLevel } from 'kafkajs'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../../src/main.ts'
-import { Client } from '../../broker/harness.ts'
+import { Client } from '../../broker/fixture.ts'
 import { limit } from '../../broker/resources/support.ts'
-import { freePort } from '../../interop/ports.ts'
+import { freePort } from '../../support/ports.ts'
 import { Folder, HOST, authority, issue } from './support.ts'
 
 const ca = await issue('ca', null)

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { createCompression } from '../../../src/platform/compression.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
-import { collect, HttpFixture, valuesOf, type Http } from '../../edge/cluster/stage.ts'
+import { collect, HttpFixture, valuesOf, type Http } from '../../edge/cluster/fixture.ts'
 import { JSON_BODY, jsonOf } from '../../edge/support.ts'
 import { SimConnection } from '../../sim/connection.ts'
 import {

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Queue, connect } from '../../../src/client/client.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
 import type { Input } from '../../../src/wire/schema.ts'
-import { Client, type Pair } from '../../broker/harness.ts'
+import { Client, type Pair } from '../../broker/fixture.ts'
 import { Api } from '../../broker/requests.ts'
-import { runCli } from '../../cli/harness.ts'
+import { runCli } from '../../support/cli.ts'
 
 let broker: RunningBroker
 let client: Client

@@ -10,7 +10,7 @@ import {
 } from '../../../src/services/groups/core/offset-service.ts'
 import type { CommitRequest, FetchReply } from '../../../src/services/groups/core/offset-service.ts'
 import type { JoinRequest } from '../../../src/services/groups/core/partition.ts'
-import { bytes, protocols } from './classic/harness.ts'
+import { bytes, protocols } from './classic/fixture.ts'
 import { Broker, LIMITS, PARTITIONS } from './fakes.ts'
 
 const E = ErrorCode

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { ErrorCode as E } from '../../../src/base/error-codes.ts'
 import { commitOffsets } from '../../../src/services/groups/core/offset-service.ts'
-import { protocols } from './classic/harness.ts'
+import { protocols } from './classic/fixture.ts'
 import { Broker } from './fakes.ts'
 
 const nobody = { memberId: '', instanceId: null }

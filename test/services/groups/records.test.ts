@@ -5,7 +5,7 @@ import { FormatError } from '../../../src/base/errors.ts'
 import type { CommittedOffset } from '../../../src/services/groups/core/offsets.ts'
 import { decodeRecord, encodeRecord } from '../../../src/services/groups/core/records.ts'
 import type { GroupRecord } from '../../../src/services/groups/core/records.ts'
-import { bytes } from './classic/harness.ts'
+import { bytes } from './classic/fixture.ts'
 
 const hex = (value: Uint8Array | null): string | null =>
   value === null ? null : Buffer.from(value).toString('hex')

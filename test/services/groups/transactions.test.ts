@@ -13,7 +13,7 @@ import type {
   CommitRequest,
   CommitTransaction,
 } from '../../../src/services/groups/core/offset-service.ts'
-import { protocols } from './classic/harness.ts'
+import { protocols } from './classic/fixture.ts'
 import { Broker, LIMITS, MemoryLog } from './fakes.ts'
 
 const E = ErrorCode

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
-import { EVICTED, LOCAL, Fixture, TIERED, alter } from './rewind-stage.ts'
+import { EVICTED, LOCAL, Fixture, TIERED, alter } from './rewind-fixture.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REWIND_SEEDS'] ?? 4) }, (_, at) => at + 1)
 

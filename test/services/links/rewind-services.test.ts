@@ -6,7 +6,7 @@ import { ShareConsumer, configure, subscribe } from '../queues/consumer.ts'
 import { apiOf, avro } from '../schemas/registry/support.ts'
 import { SimTable } from '../tables/broker/support.ts'
 import { Producer } from '../transactions/producer.ts'
-import { takeBack } from './rewind-stage.ts'
+import { takeBack } from './rewind-fixture.ts'
 
 test('A table returns to its earlier values, also on a replica that was down', () =>
   SimCluster.run({}, async (c) => {

@@ -1,7 +1,7 @@
 // Tests rewinds of logs and archives on simulated brokers.
 import { describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
-import { EVICTED, LOCAL, Fixture, TIERED } from './rewind-stage.ts'
+import { EVICTED, LOCAL, Fixture, TIERED } from './rewind-fixture.ts'
 
 describe.each([
   ['a local topic', LOCAL, 3],

@@ -20,7 +20,7 @@ import {
   topicIn,
   untilStatus,
 } from './regions.ts'
-import { takeBack } from './rewind-stage.ts'
+import { takeBack } from './rewind-fixture.ts'
 
 const ALL = { from: null, to: null }
 const PAGE = { limit: 10, cursor: null, isDescending: false }

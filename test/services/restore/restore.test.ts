@@ -10,7 +10,7 @@ import { META_PREFIX } from '../../../src/tier/keys.ts'
 import { Api } from '../../broker/requests.ts'
 import { simCrypto } from '../../sim/crypto.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
-import { COMPACTED, FAST, NEVER, SLOW, DEADLINE, type Fixture, numbers, world } from './world.ts'
+import { COMPACTED, FAST, NEVER, SLOW, DEADLINE, type Fixture, numbers, world } from './fixture.ts'
 
 /** Bills 100 orders in 50 seconds. The ledger is archived once, after 30 of them. */
 async function unevenly(it: Fixture, invoices = FAST): Promise<void> {

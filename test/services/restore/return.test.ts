@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { BadDay } from '../../simulator/restore/bad-day.ts'
-import { COMPACTED, DEADLINE, NEVER, world, type Fixture } from './world.ts'
+import { COMPACTED, DEADLINE, NEVER, world, type Fixture } from './fixture.ts'
 
 const TOPICS = ['invoices', 'ledger']
 const PADDING = Array.from({ length: 50 }, () => 'x'.repeat(500))

@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
-import { runCli } from '../../cli/harness.ts'
+import { runCli } from '../../support/cli.ts'
 import { newFolder } from '../../support/folders.ts'
 
 let source: RunningBroker

@@ -1,7 +1,7 @@
 // Runs the table commands against a real broker.
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
-import { runCli, type RunOptions } from '../../cli/harness.ts'
+import { runCli, type RunOptions } from '../../support/cli.ts'
 
 let broker: RunningBroker
 

@@ -3,8 +3,8 @@ import { afterAll, expect, test } from 'vitest'
 import { TRANSACTION_TYPE } from '../../../edge/media-types.ts'
 import { connect } from '../../../src/client/client.ts'
 import { startBroker } from '../../../src/main.ts'
-import { batchOf } from '../../broker/harness.ts'
-import { SMALL } from '../../process/stage.ts'
+import { batchOf } from '../../broker/fixture.ts'
+import { SMALL } from '../../process/fixture.ts'
 
 const broker = await startBroker({ memory: true, settings: SMALL })
 const url = `http://127.0.0.1:${broker.http.port}`

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker, type RunningBroker } from '../../../src/main.ts'
-import { runCli, type RunOptions } from '../../cli/harness.ts'
+import { runCli, type RunOptions } from '../../support/cli.ts'
 import { suiteFolder } from '../../support/scratch.ts'
 
 const ANY_PORT = { host: '127.0.0.1', port: 0 }

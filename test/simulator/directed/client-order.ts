@@ -1,7 +1,7 @@
 // INV-130: no write of a client overtakes one that it has awaited, and that waits in the intake.
 import { deepStrictEqual, ok, rejects } from 'node:assert'
 import { Producer, connect, type ConnectOptions } from '../../../src/client/client.ts'
-import { HttpFixture } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/fixture.ts'
 import { withVirtualGlobals } from '../../sim/globals.ts'
 import { SimCluster } from '../cluster.ts'
 import type { Scenarios } from './support.ts'

@@ -6,11 +6,11 @@ import { MiB } from '../../../src/base/units.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { partitionOf } from '../../../src/services/tables/core/record.ts'
 import { Api } from '../../broker/requests.ts'
-import { HttpFixture } from '../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../edge/cluster/fixture.ts'
 import { SimCluster } from '../cluster.ts'
 import { TOOLS } from '../records.ts'
 import { SimFixture } from '../restore/simulated.ts'
-import { call, persist, type Http } from '../restore/site.ts'
+import { call, persist, type Http } from '../restore/fixture.ts'
 import { alter, type Scenarios } from './support.ts'
 
 const BROKERS = ['http://b1:8080', 'http://b2:8080', 'http://b3:8080']

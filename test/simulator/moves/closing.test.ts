@@ -13,7 +13,7 @@ import { SimCluster } from '../cluster.ts'
 import { alter } from '../directed/support.ts'
 import { restoreMachine } from '../restored.ts'
 import { close, ownerOf, putPlaintext, reopen, restartWith } from './closing.ts'
-import { MoveFixture, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './fixture.ts'
 
 const withFixture = (
   brokers: number,

@@ -15,7 +15,7 @@ import type { SimBucket } from '../../sim/object-store.ts'
 import { Violation } from '../../support/violation.ts'
 import { keyringOf } from '../../tier/encryption/keys.ts'
 import { encodeBatch } from '../records.ts'
-import type { MoveFixture } from './site.ts'
+import type { MoveFixture } from './fixture.ts'
 
 const KILLED = new Error('The command was killed')
 /** An encrypted object that the brokers leave alone. */

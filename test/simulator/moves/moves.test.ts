@@ -8,7 +8,7 @@ import { MOVE_MUTANTS } from '../../mutants/moves.ts'
 import { SimCluster } from '../cluster.ts'
 import { restoreMachine } from '../restored.ts'
 import { simulateMoves } from './simulation.ts'
-import { MoveFixture, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './fixture.ts'
 
 test.each([1, 2, 3])(
   'A cluster survives the moves of seed %i',

@@ -6,7 +6,7 @@ import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { restoreMachine } from '../restored.ts'
 import { close } from './closing.ts'
-import { MoveFixture, SETTINGS } from './site.ts'
+import { MoveFixture, SETTINGS } from './fixture.ts'
 
 const LISTS = [['main'], ['cold'], ['main', 'cold'], ['cold', 'main']]
 const MOVES_PER_SEED = 4

@@ -6,7 +6,7 @@ import type { Machine } from '../machine.ts'
 import { pick } from '../plan.ts'
 import { PARTITIONS } from '../restore/layout.ts'
 import type { Fault } from './plan.ts'
-import { isOutage, type Fixture } from './world.ts'
+import { isOutage, type Fixture } from './fixture.ts'
 
 /** Any two clocks stay within the second that tables demand. */
 const SKEW_MS = 450

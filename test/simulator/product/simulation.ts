@@ -12,7 +12,7 @@ import { withVirtualGlobals } from '../../sim/globals.ts'
 import { Violation } from '../../support/violation.ts'
 import { SimCluster, formatLine } from '../cluster.ts'
 import type { Machine } from '../machine.ts'
-import { call, persist } from '../restore/site.ts'
+import { call, persist } from '../restore/fixture.ts'
 import { mend, strike } from './faults.ts'
 import { iceberg } from './features/iceberg.ts'
 import { intake } from './features/intake.ts'
@@ -23,7 +23,7 @@ import { schemas } from './features/schemas.ts'
 import { settings, tiering } from './features/topics.ts'
 import { transactions } from './features/transactions.ts'
 import { drawPlan, type FeatureName } from './plan.ts'
-import { Fixture, type Feature } from './world.ts'
+import { Fixture, type Feature } from './fixture.ts'
 
 const FEATURES: Record<FeatureName, (world: Fixture) => Feature | Promise<Feature>> = {
   ...{ transactions, schemas, intake, keys, tables, pipeline },

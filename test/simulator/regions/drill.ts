@@ -14,12 +14,12 @@ import { readContents, readLogs, type Logs } from '../restore/contents.ts'
 import { readBucket, report, stateProblems, untilSound } from '../restore/drill.ts'
 import { TOPICS, create } from '../restore/layout.ts'
 import { Pipeline } from '../restore/pipeline.ts'
-import { call, persist } from '../restore/site.ts'
+import { call, persist } from '../restore/fixture.ts'
 import * as checks from './checks.ts'
 import { Nemesis, type Repair } from './nemesis.ts'
 import { addressesOf, following, order, producerIds, readSaved, watch } from './operator.ts'
 import type { Move, Plan } from './plan.ts'
-import type { Region, RegionsFixture } from './world.ts'
+import type { Region, RegionsFixture } from './fixture.ts'
 
 /** The coverage of a drill. */
 export interface Summary {

@@ -1,8 +1,8 @@
 // The faults of a failover drill, in both clusters and between them. Faults may overlap, so a
 // machine or a route works again only after the last of its faults is repaired.
 import { pick } from '../plan.ts'
-import type { DrillFixture } from '../restore/site.ts'
-import type { Host, Region, RegionsFixture } from './world.ts'
+import type { DrillFixture } from '../restore/fixture.ts'
+import type { Host, Region, RegionsFixture } from './fixture.ts'
 
 /** Ends a fault. */
 export type Repair = () => void

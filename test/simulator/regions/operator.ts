@@ -3,8 +3,8 @@
 import type { Cutover, LinkStatus } from '../../../src/services/links/ports/links.ts'
 import { Violation } from '../../support/violation.ts'
 import { readLogs, type Logs, type Stored } from '../restore/contents.ts'
-import { Unavailable, persist } from '../restore/site.ts'
-import type { Region } from './world.ts'
+import { Unavailable, persist } from '../restore/fixture.ts'
+import type { Region } from './fixture.ts'
 
 /** The Kafka addresses of a cluster. */
 export const addressesOf = ({ hosts }: Region): string[] => hosts.map(({ address }) => address)

@@ -16,7 +16,7 @@ import { unavailable } from '../restore/kafka.ts'
 import { SCALE, SimFixture } from '../restore/simulated.ts'
 import { Drill, type Summary } from './drill.ts'
 import { drawPlan } from './plan.ts'
-import { LINK, type Host, type Region, type RegionsFixture } from './world.ts'
+import { LINK, type Host, type Region, type RegionsFixture } from './fixture.ts'
 
 /** A group that has committed in a mirror's cluster keeps its own offsets for a minute. */
 const PATIENCE_MS = 90_000

@@ -1,6 +1,6 @@
 // Reads the committed contents of a restore drill's cluster, or of its bucket, over HTTP.
 import { PARTITIONS, STAGES, TOPICS, type Stage } from './layout.ts'
-import { Unavailable, call, type Http } from './site.ts'
+import { Unavailable, call, type Http } from './fixture.ts'
 
 /** A committed record, without its padding. */
 export interface Stored {

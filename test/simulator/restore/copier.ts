@@ -10,7 +10,7 @@ import { pick } from '../plan.ts'
 import { encodeBatch } from '../records.ts'
 import { earlyProblems } from './checks.ts'
 import { readLogs } from './contents.ts'
-import { call, persist, type RestoreFixture } from './site.ts'
+import { call, persist, type RestoreFixture } from './fixture.ts'
 
 /** The store's time of a moment is late by its rounding, the upload and a quiet interval. */
 const CLOCK_MARGIN_MS = 4500

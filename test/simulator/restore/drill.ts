@@ -12,7 +12,7 @@ import {
   type Restore,
   type RestoreFixture,
   type DrillFixture,
-} from './site.ts'
+} from './fixture.ts'
 
 /** What a drill has covered. */
 export interface Summary {

@@ -5,7 +5,7 @@ import { Producer } from '../../services/transactions/producer.ts'
 import { succeeded } from '../client.ts'
 import type { SimCluster } from '../cluster.ts'
 import { encodeBatch } from '../records.ts'
-import { Unavailable, type KafkaProducer, type NewRecord, type Transaction } from './site.ts'
+import { Unavailable, type KafkaProducer, type NewRecord, type Transaction } from './fixture.ts'
 
 /** A transaction that a fault has orphaned blocks readers and uploads for this long. */
 const TIMEOUT_MS = 4000

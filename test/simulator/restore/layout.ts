@@ -6,7 +6,7 @@
 //   tables: accounts, locks (not tiered)
 import type { Prng } from '../../../src/base/prng.ts'
 import { pick } from '../plan.ts'
-import { call, persist, type DrillFixture } from './site.ts'
+import { call, persist, type DrillFixture } from './fixture.ts'
 
 /** The default, with which the bucket keeps past archives. */
 const NO_LAG = '9223372036854775807'

@@ -6,8 +6,8 @@ import { pick, sample } from '../plan.ts'
 import { readPage, readPosition } from './contents.ts'
 import { PARTITIONS, STAGES, latestKeyOf } from './layout.ts'
 import type { Layout, Stage, Topic } from './layout.ts'
-import { Unavailable, call } from './site.ts'
-import type { KafkaProducer, NewRecord, DrillFixture, Transaction } from './site.ts'
+import { Unavailable, call } from './fixture.ts'
+import type { KafkaProducer, NewRecord, DrillFixture, Transaction } from './fixture.ts'
 
 /** A transaction that the cluster has acknowledged, and one of the records that it wrote. */
 export interface Commit {

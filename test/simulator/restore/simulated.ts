@@ -17,7 +17,7 @@ import { simulateCopier } from './copier.ts'
 import { drill, type Summary } from './drill.ts'
 import { startProducer } from './kafka.ts'
 import { drawLayout, withDiskless, type Scale } from './layout.ts'
-import { type Http, type KafkaProducer, type Restore, type RestoreFixture } from './site.ts'
+import { type Http, type KafkaProducer, type Restore, type RestoreFixture } from './fixture.ts'
 
 /** The sizes and times of a simulated drill. */
 export const SCALE: Scale = {

@@ -7,7 +7,7 @@ import { resolveTarget } from '../../../src/cli/profile.ts'
 import { STRATALOG } from '../../bench/targets/target.ts'
 import type { Event } from '../table.ts'
 import { patiently, type User } from '../user.ts'
-import { GATEWAY, IDS, type ProcessFixture } from './site.ts'
+import { GATEWAY, IDS, type ProcessFixture } from './fixture.ts'
 
 /** The last release. */
 export const RELEASE = '72061b47'

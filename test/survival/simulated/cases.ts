@@ -7,7 +7,7 @@ import { listAll } from '../../../src/tier/bucket/bulk-operations.ts'
 import { listOf } from '../../edge/support.ts'
 import { TIERED, patiently, sleep, type User } from '../user.ts'
 import { ARCHIVE_MS, healthy, moveBucket, rebuild } from './events.ts'
-import type { Region, SimFixture } from './site.ts'
+import type { Region, SimFixture } from './fixture.ts'
 
 const APPLY = 'apply - --owner team'
 

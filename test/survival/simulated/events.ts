@@ -7,7 +7,7 @@ import { SimBucket } from '../../sim/object-store.ts'
 import type { Machine } from '../../simulator/machine.ts'
 import type { Event, Trial } from '../table.ts'
 import { patiently, sleep, type User } from '../user.ts'
-import type { Region, SimFixture } from './site.ts'
+import type { Region, SimFixture } from './fixture.ts'
 
 /** The time in which the bucket gets all records and a moment after them. */
 export const ARCHIVE_MS = 45_000

@@ -9,7 +9,7 @@ import { User } from '../user.ts'
 import { CASES } from './cases.ts'
 import { SIMULATED, healthy } from './events.ts'
 import { enter } from './process.ts'
-import { SimFixture } from './site.ts'
+import { SimFixture } from './fixture.ts'
 
 function simulate(seed: number, run: (site: SimFixture) => Promise<string[]>): Promise<string[]> {
   const settings = {

@@ -17,10 +17,10 @@ import {
 } from '../../../src/services/restore/core/partition.ts'
 import { archiveSize, type Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { crypto } from '../../log/batches.ts'
-import { LogFixture, Model } from '../../log/store-harness.ts'
+import { LogFixture, Model } from '../../log/fixture.ts'
 import { tools } from '../../record/support.ts'
 import { SimDisk } from '../../sim/disk.ts'
-import { TierFixture, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../fixture.ts'
 
 afterEach(endBeds)
 

@@ -33,7 +33,7 @@ import { SimTelemetry } from '../../sim/telemetry.ts'
 import { SpoiledMemory } from '../support.ts'
 import { Gate } from './gate.ts'
 import type { ChaosPartition, Leading, Led } from './types.ts'
-import type { Fixture } from './world.ts'
+import type { Fixture } from './fixture.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

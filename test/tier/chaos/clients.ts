@@ -6,7 +6,7 @@ import { build } from '../../record/support.ts'
 import { joined } from '../../log/batches.ts'
 import type { ChaosBroker } from './broker.ts'
 import type { Led } from './types.ts'
-import type { Fixture } from './world.ts'
+import type { Fixture } from './fixture.ts'
 
 const OUT_OF_RANGE = 1
 

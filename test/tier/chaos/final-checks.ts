@@ -6,7 +6,7 @@ import { partitionPrefix } from '../../../src/tier/keys.ts'
 import type { ChaosBroker } from './broker.ts'
 import type { Led } from './types.ts'
 import { consume, lookUp } from './clients.ts'
-import type { Fixture } from './world.ts'
+import type { Fixture } from './fixture.ts'
 
 /** Deadline for archiving once the store is healthy. It exceeds every backoff and timeout. */
 const ARCHIVED_MS = 300_000

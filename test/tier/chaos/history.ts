@@ -18,7 +18,7 @@ import { MemoryFile, crypto, joined } from '../../log/batches.ts'
 import { build } from '../../record/support.ts'
 import type { ChaosPartition } from './types.ts'
 import type { KnownBatch } from './reference-model.ts'
-import type { Fixture } from './world.ts'
+import type { Fixture } from './fixture.ts'
 
 const SEGMENTS = 998
 const START_MS = Date.UTC(2026, 0, 1) - 3_600_000

@@ -5,7 +5,7 @@ import { MiB } from '../../../src/base/units.ts'
 import type { LogSettings } from '../../../src/log/store/log-host.ts'
 import type { StoreTraits } from '../../../src/ports/object-store.ts'
 import type { StoreRates } from '../../sim/store-faults.ts'
-import { settings } from '../../log/store-harness.ts'
+import { settings } from '../../log/fixture.ts'
 
 /** Run parameters. Times are in ms and sizes in bytes. */
 export interface Shape {

@@ -21,7 +21,7 @@ import { giveHistory } from './history.ts'
 import { runFinalChecks } from './final-checks.ts'
 import type { ChaosPartition, Led } from './types.ts'
 import type { ChaosCounts } from './counts.ts'
-import { Fixture } from './world.ts'
+import { Fixture } from './fixture.ts'
 
 /** Time limit in virtual ms, far above the deadline of any call. */
 const OPEN_MS = 60_000

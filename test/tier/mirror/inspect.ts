@@ -5,7 +5,7 @@ import { decodeHead } from '../../../src/tier/manifest/head.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
 import { crypto } from '../../log/batches.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
-import type { TierFixture } from '../bed.ts'
+import type { TierFixture } from '../fixture.ts'
 
 /** The partition's manifest in the named bucket, or null. */
 export function manifestIn(bed: TierFixture, name: string): Manifest | null {

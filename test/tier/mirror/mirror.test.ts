@@ -6,7 +6,7 @@ import { offset } from '../../../src/base/units.ts'
 import { headKey } from '../../../src/tier/keys.ts'
 import { ManifestRecovery } from '../../../src/tier/repair/recover.ts'
 import { TOOLS } from '../../simulator/records.ts'
-import { TierFixture, endBeds, GRACE_MS } from '../bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from '../fixture.ts'
 import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
 afterEach(endBeds)

@@ -8,7 +8,7 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { offset } from '../../../src/base/units.ts'
 import { entryKey } from '../../../src/tier/manifest/entry.ts'
-import { TierFixture, endBeds, GRACE_MS } from '../bed.ts'
+import { TierFixture, endBeds, GRACE_MS } from '../fixture.ts'
 import { faultsIn, manifestIn, segmentsIn } from './inspect.ts'
 
 afterEach(endBeds)

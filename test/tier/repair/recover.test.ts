@@ -8,7 +8,7 @@ import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { ManifestRecovery, type RecoveryPlan } from '../../../src/tier/repair/recover.ts'
 import { tools } from '../../record/support.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
-import { TierFixture, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../fixture.ts'
 import { manifestIn, segmentsIn } from '../mirror/inspect.ts'
 import { seeded } from '../support.ts'
 

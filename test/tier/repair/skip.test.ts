@@ -14,7 +14,7 @@ import {
 import type { OffsetRange } from '../../../src/tier/repair/survey.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import { tools } from '../../record/support.ts'
-import { TierFixture, endBeds } from '../bed.ts'
+import { TierFixture, endBeds } from '../fixture.ts'
 import { seeded } from '../support.ts'
 
 afterEach(endBeds)

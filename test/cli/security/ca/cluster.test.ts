@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { SecureFixture } from '../stage.ts'
-import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from './site.ts'
+import { SecureFixture } from '../fixture.ts'
+import { APP, BROKERS, GATEWAY, PATIENT, CaFixture } from './fixture.ts'
 
 test('both CAs are replaced under two producers and a link, and the old ones end', async () => {
   const [site, target] = [new CaFixture(), new SecureFixture()]

@@ -1,7 +1,7 @@
 // A certificate outlives its file, so `secure revoke` must find the ones that were replaced.
 import { cpSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { SecureFixture } from '../stage.ts'
+import { SecureFixture } from '../fixture.ts'
 
 test('the revocation of a client ends its certificates from before a renewal or a new CA', async () => {
   const stage = new SecureFixture()

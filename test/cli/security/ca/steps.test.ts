@@ -7,7 +7,7 @@ import { replaceFile } from '../../../../src/manage/secure/private-files.ts'
 import { OperatingError } from '../../../../src/base/errors.ts'
 import { javaProperties } from '../../../../src/security/client-settings.ts'
 import { issue } from '../../../security/tls/support.ts'
-import { SecureFixture } from '../stage.ts'
+import { SecureFixture } from '../fixture.ts'
 
 vi.mock('../../../../src/manage/secure/private-files.ts', { spy: true })
 vi.setConfig({ testTimeout: 120_000 })

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { BOOTSTRAP } from '../site.ts'
+import { BOOTSTRAP } from '../fixture.ts'
 import type { Load } from './load.ts'
 
 type Line =

@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { isRetriable } from '../../../../src/client/error.ts'
 import { untilNone } from '../../../support/wait.ts'
-import type { Fixture } from '../site.ts'
+import type { Fixture } from '../fixture.ts'
 import { Jobs, Tally } from './tally.ts'
 
 /** How long readers may take to catch up. It is well below the retention. */

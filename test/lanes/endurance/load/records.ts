@@ -2,7 +2,7 @@
 // gateways, and come out as tails, from the archive, from the mirror and through a queue.
 import { setTimeout as pause } from 'node:timers/promises'
 import { Queue, connect, type QueueRecord } from '../../../../src/client/client.ts'
-import { EAST, GATEWAYS, LOCAL_RETENTION_MS, WEST } from '../site.ts'
+import { EAST, GATEWAYS, LOCAL_RETENTION_MS, WEST } from '../fixture.ts'
 import type { Load } from './load.ts'
 import { STREAMS, itemOf, type Item } from './tally.ts'
 

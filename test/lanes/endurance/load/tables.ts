@@ -2,7 +2,7 @@
 // knows what every read must return. Sessions have new keys all the time, and expire.
 import { deepStrictEqual } from 'node:assert'
 import { connect, type Table } from '../../../../src/client/client.ts'
-import { GATEWAYS } from '../site.ts'
+import { GATEWAYS } from '../fixture.ts'
 import type { Load } from './load.ts'
 
 /** The value of an account after `moves` batches of its owner. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { MiB } from '../../../../src/base/units.ts'
 import { cpuSeconds, residentMib } from '../../../bench/process.ts'
 import { SURVIVORS } from '../faults.ts'
-import { EAST, WEST, type Fixture } from '../site.ts'
+import { EAST, WEST, type Fixture } from '../fixture.ts'
 
 /** The audit files take longer than a run to fill their smallest retention, so that judges them. */
 export const AUDIT = 'Audit files, MiB'

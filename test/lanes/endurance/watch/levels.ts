@@ -1,7 +1,7 @@
 // Judges whether the resources of a run level off. It compares the last quarter of the run with
 // the second, because caches and retention fill up during the first.
 import { median } from '../../../bench/report.ts'
-import { AUDIT_RETENTION_MIB } from '../site.ts'
+import { AUDIT_RETENTION_MIB } from '../fixture.ts'
 import { AUDIT, type Gauges } from './gauges.ts'
 
 /** The growth that still counts as level. */

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../../src/services/groups/core/classic/group.ts'
-import { bytes, protocols, Fixture } from './harness.ts'
+import { bytes, protocols, Fixture } from './fixture.ts'
 
 const E = ErrorCode
 

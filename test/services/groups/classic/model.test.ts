@@ -10,7 +10,7 @@ import type {
   StoredGroup,
   SyncReply,
 } from '../../../../src/services/groups/core/classic/types.ts'
-import { Fixture } from './harness.ts'
+import { Fixture } from './fixture.ts'
 
 const E = ErrorCode
 const PARTITIONS = 6

@@ -13,7 +13,7 @@ import type { Heartbeat } from '../../../../src/services/groups/core/streams/req
 import { Broker } from '../fakes.ts'
 import { Thread } from '../streams/thread.ts'
 import { topologyOf } from '../streams/topologies.ts'
-import { Classic, Modern, Fixture } from './world.ts'
+import { Classic, Modern, Fixture } from './fixture.ts'
 
 const DAY_MS = 86_400_000
 /** A string of 11,000 invalid bytes, as the broker decodes it. It no longer fits its field. */

@@ -9,7 +9,7 @@ import { fetchOffsets } from '../../../../src/services/groups/core/offset-servic
 import { decodeRecord } from '../../../../src/services/groups/core/records.ts'
 import { Shard } from '../../../../src/services/groups/core/shard.ts'
 import { LIMITS } from '../fakes.ts'
-import { Classic, Modern, Fixture, type Client } from './world.ts'
+import { Classic, Modern, Fixture, type Client } from './fixture.ts'
 
 const DAY_MS = 86_400_000
 

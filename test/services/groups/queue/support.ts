@@ -4,7 +4,7 @@ import type { QueueState, QueueStateStore } from '../../../../src/services/queue
 import type { QueuePartitionKey } from '../../../../src/services/queues/ports/state.ts'
 import type * as m76 from '../../../../src/wire/messages/76-share-group-heartbeat.ts'
 import type { Input } from '../../../../src/wire/schema.ts'
-import type { Pair } from '../../../broker/harness.ts'
+import type { Pair } from '../../../broker/fixture.ts'
 import { Api } from '../../../broker/requests.ts'
 import { errorOf, RETRIABLE, succeeded } from '../../../simulator/client.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'

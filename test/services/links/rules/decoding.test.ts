@@ -9,7 +9,7 @@ import { batchOf, framed } from '../../schemas/payloads/support.ts'
 import { apiOf, avro } from '../../schemas/registry/support.ts'
 import { SMALL, configure, produce } from '../actions.ts'
 import { accept, brokerOf, caughtUp, end, link, regions, request, reverse } from '../regions.ts'
-import { create, merged, offer } from '../shared/stage.ts'
+import { create, merged, offer } from '../shared/fixture.ts'
 import { backUp } from './support.ts'
 
 const text = (bytes: Uint8Array | null): string => new TextDecoder().decode(bytes ?? undefined)

@@ -12,7 +12,7 @@ import { encodeBatch } from '../../../simulator/records.ts'
 import { bytes, put, text } from '../../tables/broker/support.ts'
 import { Producer } from '../../transactions/producer.ts'
 import { brokerOf, regions, sever } from '../regions.ts'
-import { create, merged, offer, tableIn, valuesIn } from './stage.ts'
+import { create, merged, offer, tableIn, valuesIn } from './fixture.ts'
 
 const ROUNDS = 4
 const WRITES = 30

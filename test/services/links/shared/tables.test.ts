@@ -18,7 +18,7 @@ import {
   stopped,
   untilStatus,
 } from '../regions.ts'
-import { MODES, create, erase, merged, offer, tableIn, valuesIn } from './stage.ts'
+import { MODES, create, erase, merged, offer, tableIn, valuesIn } from './fixture.ts'
 
 async function share(east: SimCluster, west: SimCluster): Promise<void> {
   await offer(west, east)

@@ -1,6 +1,6 @@
 // Runs `stratalog link` against real brokers.
 import { expect, test, vi } from 'vitest'
-import { PATIENT, holds, linked, site } from './sites.ts'
+import { PATIENT, holds, linked, site } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 

@@ -1,7 +1,7 @@
 // The admin routes of links, and the HTTP client with a second region.
 import { expect, test, vi } from 'vitest'
 import { connect, connectReader } from '../../../../src/client/client.ts'
-import { PATIENT, holds, linked } from './sites.ts'
+import { PATIENT, holds, linked } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 

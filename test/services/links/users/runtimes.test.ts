@@ -1,7 +1,7 @@
 // Deno and Bun each serve a link and run one, over TLS.
 import { onTestFinished, test, vi } from 'vitest'
-import { SecureFixture } from '../../../cli/security/stage.ts'
-import { holds, launch } from './sites.ts'
+import { SecureFixture } from '../../../cli/security/fixture.ts'
+import { holds, launch } from './fixture.ts'
 
 async function on(runtime: string): Promise<SecureFixture> {
   const stage = new SecureFixture()

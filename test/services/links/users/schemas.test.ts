@@ -4,10 +4,10 @@ import { pathToFileURL } from 'node:url'
 import { expect, test, vi } from 'vitest'
 import { services } from '../../../../src/cli/wiring.ts'
 import { processor } from '../../../../src/process/process.ts'
-import { runCli } from '../../../cli/harness.ts'
+import { runCli } from '../../../support/cli.ts'
 import { testFolder } from '../../../support/scratch.ts'
 import { register, send } from '../../schemas/payloads/support.ts'
-import { PATIENT, site, type Fixture } from './sites.ts'
+import { PATIENT, site, type Fixture } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 180_000 })
 

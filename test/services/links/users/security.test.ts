@@ -5,9 +5,9 @@ import { withClient } from '../../../../src/cli/commands/common.ts'
 import type { Io } from '../../../../src/cli/io.ts'
 import { services } from '../../../../src/cli/wiring.ts'
 import { requestLink } from '../../../../src/services/links/commands/requests.ts'
-import { runCli } from '../../../cli/harness.ts'
-import { SecureFixture } from '../../../cli/security/stage.ts'
-import { PATIENT, holds, launch } from './sites.ts'
+import { runCli } from '../../../support/cli.ts'
+import { SecureFixture } from '../../../cli/security/fixture.ts'
+import { PATIENT, holds, launch } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 

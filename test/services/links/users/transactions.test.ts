@@ -1,7 +1,7 @@
 // The commands and routes of transactions, at a mirror that has copied an open one.
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { PATIENT, linked } from './sites.ts'
+import { PATIENT, linked } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000 })
 

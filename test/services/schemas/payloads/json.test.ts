@@ -1,7 +1,7 @@
 // JSON in and out over HTTP and in the client, on every kind of gateway.
 import { expect, test } from 'vitest'
 import { connect } from '../../../../src/client/client.ts'
-import { ORDERS, HttpFixture, collect } from '../../../edge/cluster/stage.ts'
+import { ORDERS, HttpFixture, collect } from '../../../edge/cluster/fixture.ts'
 import { VALIDATED, order, register, send, textOf } from './support.ts'
 
 const RECORDS = `${ORDERS}/records?partition=1`

@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import { createCompression } from '../../../../src/platform/compression.ts'
 import { createCrypto } from '../../../../src/platform/crypto.ts'
 import { buildBatch, type BatchOptions, type NewRecord } from '../../../../src/record/builder.ts'
-import type { Http } from '../../../edge/cluster/stage.ts'
+import type { Http } from '../../../edge/cluster/fixture.ts'
 
 const tools = { crypto: createCrypto(), compression: createCompression() }
 

@@ -4,7 +4,7 @@ import {
   encodeRecord,
   type Encoded,
 } from '../../../../src/services/schemas/core/registry/records.ts'
-import { ORDERS, HttpFixture } from '../../../edge/cluster/stage.ts'
+import { ORDERS, HttpFixture } from '../../../edge/cluster/fixture.ts'
 import { VALIDATED, register, send, textOf } from '../payloads/support.ts'
 import { avro, compacted, openRegistry, purge } from './support.ts'
 

@@ -3,7 +3,7 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Api } from '../../../broker/authorization/secured.ts'
-import { BrokerFixture } from '../../../broker/harness.ts'
+import { BrokerFixture } from '../../../broker/fixture.ts'
 import { until } from '../../../support/wait.ts'
 
 test('a scrub finds a changed term in the file of an index, and rebuilds it', async () => {

@@ -1,7 +1,7 @@
 // Changes of a table that its replicas cannot honour are refused when they are made.
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
-import { HttpFixture } from '../../../edge/cluster/stage.ts'
+import { HttpFixture } from '../../../edge/cluster/fixture.ts'
 import { JSON_BODY, jsonOf } from '../../../edge/support.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { alter } from '../../../simulator/directed/support.ts'

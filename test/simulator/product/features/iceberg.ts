@@ -9,7 +9,7 @@ import type { SimBucket } from '../../../sim/object-store.ts'
 import { alter } from '../../directed/support.ts'
 import { pick, sample } from '../../plan.ts'
 import { report, untilSound } from '../../restore/drill.ts'
-import type { Feature, Topic, Fixture } from '../world.ts'
+import type { Feature, Topic, Fixture } from '../fixture.ts'
 
 /** Reads a table as an engine does, which finds a file's columns by their ids. */
 async function rowsOf(bucket: SimBucket, topicId: string): Promise<Row[]> {

@@ -4,7 +4,7 @@ import { pick } from '../../plan.ts'
 import { report, untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Write } from '../book.ts'
-import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../world.ts'
+import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../fixture.ts'
 
 const NAME = 'inbox'
 /** The topic's limit on a batch. */

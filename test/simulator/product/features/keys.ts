@@ -6,8 +6,8 @@
 import { StratalogError, connect } from '../../../../src/client/client.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
-import { Unavailable, call, persist } from '../../restore/site.ts'
-import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../world.ts'
+import { Unavailable, call, persist } from '../../restore/fixture.ts'
+import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../fixture.ts'
 import { BYTES_MAX, drained } from './intake.ts'
 
 const HEADERS = { 'content-type': 'application/json' }

@@ -7,7 +7,7 @@ import { configure } from '../../../services/queues/consumer.ts'
 import { Violation } from '../../../support/violation.ts'
 import { pick } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
-import { BROKER, GATEWAY, type Feature, type Fixture } from '../world.ts'
+import { BROKER, GATEWAY, type Feature, type Fixture } from '../fixture.ts'
 
 const GROUP = 'crew'
 const LEASE_MS = 3000

@@ -8,7 +8,7 @@ import { Pipeline } from '../../restore/pipeline.ts'
 import { Registers, TABLE } from '../../tables/registers.ts'
 import { CONFIGS, disturb } from '../../tables/simulation.ts'
 import { counters, sets, transactions, watcher } from '../../tables/workloads.ts'
-import type { Feature, Fixture } from '../world.ts'
+import type { Feature, Fixture } from '../fixture.ts'
 
 /** The exactly-once pipeline of the restore drill. */
 export async function pipeline(world: Fixture): Promise<Feature> {

@@ -10,8 +10,8 @@ import { pick } from '../../plan.ts'
 import { TOOLS } from '../../records.ts'
 import { report } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
-import { Unavailable, persist, type Http } from '../../restore/site.ts'
-import { BROKER, safeMsOf, type Feature, type Fixture } from '../world.ts'
+import { Unavailable, persist, type Http } from '../../restore/fixture.ts'
+import { BROKER, safeMsOf, type Feature, type Fixture } from '../fixture.ts'
 import {
   FORMATS,
   change,

@@ -6,7 +6,7 @@ import { bucketProblems } from '../../restore/checks.ts'
 import { readLogs } from '../../restore/contents.ts'
 import { untilSound } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
-import type { Feature, Fixture } from '../world.ts'
+import type { Feature, Fixture } from '../fixture.ts'
 
 const CHANGES = {
   'compression.type': ['producer', 'gzip', 'zstd', 'uncompressed'],

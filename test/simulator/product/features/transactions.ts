@@ -9,7 +9,7 @@ import { pick, sample } from '../../plan.ts'
 import { report } from '../../restore/drill.ts'
 import { PARTITIONS } from '../../restore/layout.ts'
 import type { Book, Write } from '../book.ts'
-import type { Feature, Fixture } from '../world.ts'
+import type { Feature, Fixture } from '../fixture.ts'
 
 const NAME = 'sales'
 const TIMEOUT_MS = 3000

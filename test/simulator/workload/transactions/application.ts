@@ -8,7 +8,7 @@ import { isRetriable } from '../../client.ts'
 import { pick, sample } from '../../plan.ts'
 import { CommittedReader } from './reader.ts'
 import { type Batch, type Group, type Identity, Session, isRefusal } from './session.ts'
-import { type Surroundings, type Target, sleep } from './stage.ts'
+import { type Surroundings, type Target, sleep } from './surroundings.ts'
 
 /** How transactions end, in thousandths. The rest commit. */
 const ENDINGS = {

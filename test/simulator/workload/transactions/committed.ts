@@ -7,7 +7,7 @@ import type { PartitionData } from '../../../../src/wire/messages/01-fetch.ts'
 import { Api, type FetchOptions, fetchBody } from '../../../broker/requests.ts'
 import { type SimClient, succeeded } from '../../client.ts'
 import { type FetchedRecord, TOOLS, decodeBatches } from '../../records.ts'
-import type { Target } from './stage.ts'
+import type { Target } from './surroundings.ts'
 import { OperatingError } from '../../../../src/base/errors.ts'
 
 /** A follower serves only consumers with a rack. No broker has this one, so none redirects. */

@@ -9,7 +9,7 @@ import { pick } from '../../plan.ts'
 import { unpadded } from '../consumer.ts'
 import { type Page, fetchCommitted } from './committed.ts'
 import type { Group } from './session.ts'
-import { Router, type Surroundings, type Target, hasCode } from './stage.ts'
+import { Router, type Surroundings, type Target, hasCode } from './surroundings.ts'
 
 const POLLS_MAX = 6
 

@@ -20,7 +20,7 @@ import {
   type Target,
   hasCode,
   sleep,
-} from './stage.ts'
+} from './surroundings.ts'
 
 const REPEATED_SHARE = 0.03
 

@@ -4,7 +4,7 @@ import type { Run } from '../../run.ts'
 import { blindClient } from '../route.ts'
 import { trackInternalTopic } from '../topics.ts'
 import { HTTP_TIMEOUT_MS, followOverHttp, transactOverHttp } from './http.ts'
-import type { Surroundings } from './stage.ts'
+import type { Surroundings } from './surroundings.ts'
 import { TransactionWorkload } from './workload.ts'
 
 /** Starts the clients on all partitions, and waits for their first commit. */

@@ -6,7 +6,7 @@ import { Application } from './application.ts'
 import { readCommitted } from './committed.ts'
 import { CommittedReader } from './reader.ts'
 import type { Group } from './session.ts'
-import { Router, type Surroundings, type Target, sleep } from './stage.ts'
+import { Router, type Surroundings, type Target, sleep } from './surroundings.ts'
 
 /** The time in which a healthy cluster must notice a timeout and write the markers. */
 const ABORT_MS_MAX = 3000

@@ -1,7 +1,7 @@
 // The place where a failover drill runs: two simulated clusters, or two of real processes. The
 // drill sees what a user sees, and can break machines and the network.
 import type { LinkRequest, LinkStatus } from '../../../src/services/links/ports/links.ts'
-import type { DrillFixture } from '../restore/site.ts'
+import type { DrillFixture } from '../restore/fixture.ts'
 
 /** The name of the link, in both directions. */
 export const LINK = 'dr'

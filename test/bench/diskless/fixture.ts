@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { startVersityGw } from '../../stores/versitygw.ts'
 import { awaitBrokers } from '../cluster/admin.ts'
 import { IDS, removeCluster } from '../cluster/clusters.ts'
-import { freePorts } from '../../interop/ports.ts'
+import { freePorts } from '../../support/ports.ts'
 import { run } from '../process.ts'
 import { startOurs, type OurTarget } from '../targets/ours.ts'
 

@@ -3,7 +3,7 @@
 import { run } from '../../src/cli/program.ts'
 import type { Io, Sink } from '../../src/cli/io.ts'
 import type { Services } from '../../src/cli/services.ts'
-import { tools } from './fake-cluster.ts'
+import { tools } from '../cli/fake-cluster.ts'
 
 export interface Outcome {
   readonly code: number

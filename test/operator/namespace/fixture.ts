@@ -12,7 +12,7 @@ import { Client } from '../../../src/manage/client/client.ts'
 import type { Io } from '../../../src/cli/io.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { withRegistry } from '../../../src/cli/http.ts'
-import { SecureFixture } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/fixture.ts'
 import { MemoryApi } from '../memory-api.ts'
 
 export const stage = new SecureFixture()

@@ -12,7 +12,7 @@ import { startBroker } from '../../../../src/main.ts'
 import { createClock } from '../../../../src/platform/clock.ts'
 import { reloadingFetch } from '../../../../src/platform/http/reloading-fetch.ts'
 import { freeBasePort } from '../ports.ts'
-import { SecureFixture } from '../stage.ts'
+import { SecureFixture } from '../fixture.ts'
 
 export const PATIENT = { timeout: 60_000, interval: 200 }
 export const BROKERS = ['broker-1', 'broker-2', 'broker-3']

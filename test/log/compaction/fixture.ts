@@ -19,7 +19,7 @@ import type { Scheduler } from '../../sim/clock.ts'
 import type { SimDisk } from '../../sim/disk.ts'
 import { build, readAll, utf8 } from '../../record/support.ts'
 import { crypto } from '../batches.ts'
-import { LogFixture, Model, partition, settings, TINY } from '../store-harness.ts'
+import { LogFixture, Model, partition, settings, TINY } from '../fixture.ts'
 
 /** The Cleaner's dependencies in these tests. */
 export const cleanerTools = { crypto, compression: createCompression() }

@@ -1,7 +1,7 @@
 // Runs a broker as a child process, for tests of file descriptor and disk space limits.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { LAUNCHER } from '../support/launcher.ts'
+import { LAUNCHER } from './launcher.ts'
 
 const START_MS = 60_000
 

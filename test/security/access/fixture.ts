@@ -7,7 +7,7 @@ import { expect, vi } from 'vitest'
 import type { ClientSecurity } from '../../../src/manage/client/dialer.ts'
 import { startBroker } from '../../../src/main.ts'
 import { freeBasePort } from '../../cli/security/ports.ts'
-import { SecureFixture } from '../../cli/security/stage.ts'
+import { SecureFixture } from '../../cli/security/fixture.ts'
 import {
   authWith,
   basic,
@@ -17,8 +17,8 @@ import {
   key,
   passwordOf,
   statusOf,
-} from '../../edge/secured/stage.ts'
-import type { Credentials, Door } from '../../edge/secured/stage.ts'
+} from '../../edge/secured/fixture.ts'
+import type { Credentials, Door } from '../../edge/secured/fixture.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
 import { CLAIMS, NOW, signer } from '../sasl/issuer.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect } from 'vitest'
 import { type RunningBroker, startBroker } from '../../../src/main.ts'
 import { newFolder } from '../../support/folders.ts'
-import { type Outcome, runCli, type RunOptions } from '../harness.ts'
+import { type Outcome, runCli, type RunOptions } from '../../support/cli.ts'
 import { freeBasePort } from './ports.ts'
 
 /** In a command line, `~` stands for the temporary folder. */

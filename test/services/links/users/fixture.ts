@@ -3,8 +3,8 @@ import { openSync } from 'node:fs'
 import { expect, onTestFinished } from 'vitest'
 import { startChild } from '../../../../src/cli/cores/child.ts'
 import { startBroker, type RunningBroker } from '../../../../src/main.ts'
-import { runCli, type Outcome, type RunOptions } from '../../../cli/harness.ts'
-import type { SecureFixture } from '../../../cli/security/stage.ts'
+import { runCli, type Outcome, type RunOptions } from '../../../support/cli.ts'
+import type { SecureFixture } from '../../../cli/security/fixture.ts'
 import { newFolder, removeFolder } from '../../../support/folders.ts'
 
 /** The options of a wait for a link. */
