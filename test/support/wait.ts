@@ -1,7 +1,7 @@
 // The loop that waits for a condition, in real or in simulated time, and its three forms. Lanes use
 // it too, so it imports nothing. It uses the global timers, which a simulation may replace.
 
-/** The time in which a wait passes. A SimCluster is one. */
+/** The time in which a wait passes. A simulated cluster is one. */
 interface Time {
   readonly nowMs: number
   sleep(delayMs: number): Promise<void>
