@@ -1,12 +1,14 @@
-// The CLI's retry policy. Transient error codes, lost connections and leader changes are retried
+// The client's retries. Transient error codes, lost connections and leader changes are retried
 // with exponential backoff until a deadline. All other errors are thrown immediately.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { KafkaError, OperatingError } from '../../base/errors.ts'
-import { backoffMs } from '../../flow/backoff.ts'
+import { KafkaError } from '../../base/errors.ts'
+import { isRetry, sleep, withRetries } from '../../flow/backoff.ts'
+import { CLIENT_RETRY } from '../../flow/retry-policies.ts'
+import { createWebClock } from '../../platform/web-clock.ts'
 
 /** The total time for which an operation is retried. */
-export const RETRY_MS = 30_000
-const BACKOFF = { firstMs: 50, waitMsMax: 1000 }
+export const RETRY_MS_MAX = 30_000
+const clock = createWebClock()
 
 const retriable: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -44,7 +46,7 @@ export const leaderCode = (code: number): number =>
 /** Whether an error is transient. */
 export function isRetriable(error: unknown): boolean {
   if (error instanceof KafkaError) return isRetriableCode(error.code)
-  return error instanceof OperatingError && error.kind === 'retry'
+  return isRetry(error)
 }
 
 /**
@@ -56,36 +58,17 @@ export function check(code: number, action: string, message?: string | null): vo
   throw new KafkaError(code, `${action}${detail}`)
 }
 
-/** Runs `work` and retries transient errors until `RETRY_MS` elapses or `stopped` aborts. */
-export async function retrying<Result>(
+/** Runs `work` and retries transient errors until `RETRY_MS_MAX` elapses or `stopped` aborts. */
+export function retrying<Result>(
   stopped: AbortSignal,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const deadline = performance.now() + RETRY_MS
-  for (let attempt = 1; ; attempt++) {
-    const waitMs = backoffMs(attempt, BACKOFF)
-    try {
-      return await work()
-    } catch (error) {
-      if (!isRetriable(error) || stopped.aborted) throw error
-      if (performance.now() + waitMs > deadline) throw error
-    }
-    await pause(waitMs, stopped)
-  }
+  const deadlineMs = clock.monotonicMs() + RETRY_MS_MAX
+  const isRetryable = (error: unknown): boolean => isRetriable(error) && !stopped.aborted
+  return withRetries({ clock, signal: stopped, deadlineMs, isRetryable }, CLIENT_RETRY, () =>
+    work(),
+  )
 }
 
-/** Waits; rejects with AbortError when `stopped` aborts. */
-export function pause(ms: number, stopped: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      clearTimeout(timer)
-      reject(new DOMException('Stopped', 'AbortError'))
-    }
-    const timer = setTimeout(() => {
-      stopped.removeEventListener('abort', onAbort)
-      resolve()
-    }, ms)
-    if (stopped.aborted) onAbort()
-    else stopped.addEventListener('abort', onAbort, { once: true })
-  })
-}
+/** Waits, or rejects as soon as `stopped` aborts. */
+export const pause = (ms: number, stopped: AbortSignal): Promise<void> => sleep(clock, ms, stopped)

@@ -16,7 +16,7 @@ import type { Client } from '../client.ts'
 import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 import { isolationLevel } from './offsets.ts'
 import type { IsolationName } from './offsets.ts'
-import { RETRY_MS, check, isRetriable, leaderCode, pause } from '../retry.ts'
+import { check, isRetriable, leaderCode, pause, RETRY_MS_MAX } from '../retry.ts'
 
 const WAIT_MS = 500
 const FETCH_BYTES_MAX = 4 * MiB
@@ -85,7 +85,7 @@ export async function* fetchRecords(
     } catch (error) {
       const now = performance.now()
       failingSince ??= now
-      if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
+      if (!isRetriable(error) || now - failingSince > RETRY_MS_MAX) throw error
       client.invalidate(options.topic)
       // An interrupt ends the loop normally, so that the caller can commit its progress.
       await pause(BACKOFF_MS, client.stopped).catch(() => undefined)

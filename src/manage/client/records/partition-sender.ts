@@ -11,7 +11,7 @@ import { produce } from '../apis.ts'
 import type { Client } from '../client.ts'
 import type { BrokerConnection } from '../../../kafka-connection/connection.ts'
 import type { TopicPartition } from './offsets.ts'
-import { RETRY_MS, isRetriable, leaderCode, pause } from '../retry.ts'
+import { isRetriable, leaderCode, pause, RETRY_MS_MAX } from '../retry.ts'
 
 /** Brokers deduplicate only the last five batches of an idempotent producer. */
 const IN_FLIGHT_MAX = 5
@@ -96,7 +96,7 @@ export class PartitionSender {
       } catch (error) {
         const now = performance.now()
         if (failingSince === null || this.#queue.length < queuedBefore) failingSince = now
-        if (!isRetriable(error) || now - failingSince > RETRY_MS) throw error
+        if (!isRetriable(error) || now - failingSince > RETRY_MS_MAX) throw error
         this.#client.invalidate(this.#target.topic)
         await pause(BACKOFF_MS, this.#client.stopped)
       }
