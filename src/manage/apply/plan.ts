@@ -3,18 +3,26 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
-import { ACCESS, diff, type Difference, type Policy } from './diff.ts'
+import { ACCESS, diff, type Difference, type Observed, type Policy } from './diff.ts'
 import { driverOf, faultOf } from './drivers/all.ts'
 import { lockedOut, oldCertificates } from './drivers/logins.ts'
 import { allowsEveryone, certificateUsers } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readLedger, type Ledger } from './ledger.ts'
 import { awaitTurn } from './lock.ts'
-import { callerOf, keyOf, type Change, type Claim, type Cluster, type Run } from './model.ts'
+import {
+  callerOf,
+  keyOf,
+  type Change,
+  type Claim,
+  type Cluster,
+  type Item,
+  type Run,
+} from './model.ts'
 import { findUnwritten, observe } from './observe.ts'
 import { stagesOf } from './order.ts'
 import { impliedLogins, parentOf, secondOwners, superUserNames, takenClaims } from './owners.ts'
-import { isPaused, isUnmanaged, NOWHERE, type Resource } from './resource.ts'
+import { isPaused, isUnmanaged, NOWHERE, type Fault, type Resource } from './resource.ts'
 
 /** The choices of one run. */
 export interface Options extends Policy, Pick<Run, 'sources' | 'acceptsLoss' | 'isPreview'> {
@@ -41,6 +49,113 @@ export interface Plan extends Difference, Pick<Wanted, 'faults' | 'warnings'> {
   readonly refused: ReadonlySet<string>
 }
 
+/** The resources of a run as items. Later steps add to the faults and warnings. */
+interface Declaration {
+  /** The result of all resources that are not paused, the faulty ones included. */
+  readonly declared: Wanted
+  /** The resources that are neither paused nor faulty. */
+  readonly used: readonly Resource[]
+  /** The items and lists of `used`, and the keys of the items that must stay. */
+  readonly wanted: Pick<Wanted, 'items' | 'lists'> & { readonly paused: Set<string> }
+  readonly pausedItems: readonly Item[]
+  /** Returns the paused or faulty resource that keeps a claim as it is. */
+  readonly freezerOf: (claim: Claim) => Resource | undefined
+}
+
+/** Compares resources with the cluster. Throws if the cluster cannot be read. */
+export async function makePlan(
+  cluster: Cluster,
+  all: readonly Resource[],
+  options: Options,
+): Promise<Plan> {
+  const declaration = await declare(cluster, all, options)
+  const { declared, used, wanted } = declaration
+  const { faults, warnings } = declared
+  const ledger = await ledgerOf(cluster, declared, options)
+  const stored = ledger?.claims ?? []
+  const claims = stored.concat(impliedLogins(stored, wanted.items, options))
+  const policy = policyOf(declaration, claims, options)
+  const recorded = claims.filter(policy.covers)
+  for (const key of await keptByNeighbours(cluster, recorded, options)) wanted.paused.add(key)
+
+  const seen = await observe(cluster, wanted, recorded)
+  // The operator does not ask who has created a topic.
+  const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, seen.states)
+  const observed = { ...seen, unwritten, claims }
+  const difference = diff(used, wanted, observed, policy)
+  const { changes } = difference
+
+  const { refused, rivals } = refuseTrespasses(declaration, { ...observed, changes }, policy)
+  const fail: Run['fail'] = (change, message, field) => {
+    refused.add(keyOf(change))
+    faults.push(faultOf(change, message, field))
+  }
+  const lockouts = lockedOut(wanted.items, seen.states)
+  refuseLockouts(changes, lockouts, recorded, fail)
+  for (const [type, ofType] of Map.groupBy(changes, ({ type }) => type))
+    await driverOf(cluster, type).check?.({ ...cluster, ...options, fail }, ofType)
+  const isUsable = usableDespite(faults)
+  for (const change of changes)
+    if (change.resource !== undefined && !isUsable(change.resource)) refused.add(keyOf(change))
+
+  const possible = changes.filter((change) => !refused.has(keyOf(change)))
+  const states = [...seen.states.values()]
+  const isOpen =
+    possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
+  const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
+  warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
+  const isReleased = releasesOf(declaration, options)
+  return {
+    ...difference,
+    claims: difference.claims.filter((one) => !isReleased(one)),
+    lockouts: lockouts.length,
+    stages,
+    changes: stages.flat(),
+    faults,
+    warnings,
+    refused,
+    ledger,
+    recorded: [...recorded, ...claims.filter(isReleased)],
+    rivals,
+  }
+}
+
+const translate = (
+  { client }: Cluster,
+  resources: readonly Resource[],
+  { sources }: Options,
+): Promise<Wanted> => wantedBy(resources, sources, certificateUsers(client))
+
+/** Returns the test of whether a resource is neither paused nor the place of a fault. */
+function usableDespite(faults: readonly Fault[]): (resource: Resource) => boolean {
+  const faulty = new Set(faults.map(({ origin }) => origin))
+  return ({ origin, metadata }) => !faulty.has(origin) && !isPaused(metadata)
+}
+
+async function declare(
+  cluster: Cluster,
+  all: readonly Resource[],
+  options: Options,
+): Promise<Declaration> {
+  const active = all.filter(({ metadata }) => !isPaused(metadata))
+  const paused = all.filter(({ metadata }) => isPaused(metadata))
+  const declared = await translate(cluster, active, options)
+  const { items: pausedItems } = await translate(cluster, paused, options)
+  const isUsable = usableDespite(declared.faults)
+  const wanted = {
+    items: declared.items.filter(({ resource }) => isUsable(resource)),
+    lists: new Map([...declared.lists].filter(([, resource]) => isUsable(resource))),
+    paused: new Set(pausedItems.map(keyOf)),
+  }
+  const unused = all.filter((one) => !isUsable(one))
+  const frozen = Map.groupBy(unused, parentOf)
+  const freezerOf = ({ parent, namespace }: Claim): Resource | undefined =>
+    frozen
+      .get(parent)
+      ?.find(({ metadata }) => (namespace ?? metadata.namespace) === metadata.namespace)
+  return { declared, used: all.filter(isUsable), wanted, pausedItems, freezerOf }
+}
+
 /** Returns null for a client that manages no access and has no rights on the ledger. */
 function ledgerOf({ client }: Cluster, wanted: Wanted, options: Options): Promise<Ledger | null> {
   const reading = options.isPreview ? readLedger(client) : awaitTurn(client, options.onWait)
@@ -56,108 +171,82 @@ function ledgerOf({ client }: Cluster, wanted: Wanted, options: Options): Promis
   })
 }
 
-/** Compares resources with the cluster. Throws if the cluster cannot be read. */
-export async function makePlan(
-  cluster: Cluster,
-  all: readonly Resource[],
+/** The run covers its owners' claims and those that it takes over, unless they are frozen. */
+function policyOf(
+  { wanted, freezerOf }: Declaration,
+  claims: readonly Claim[],
   options: Options,
-): Promise<Plan> {
-  const translate = (resources: readonly Resource[]): Promise<Wanted> =>
-    wantedBy(resources, options.sources, certificateUsers(cluster.client))
-  const declared = await translate(all.filter(({ metadata }) => !isPaused(metadata)))
-  const paused = await translate(all.filter(({ metadata }) => isPaused(metadata)))
-  const { faults, warnings } = declared
-  const faulty = new Set(faults.map(({ origin }) => origin))
-  const isUsed = (one: Resource): boolean => !faulty.has(one.origin) && !isPaused(one.metadata)
-  const wanted = {
-    items: declared.items.filter(({ resource }) => isUsed(resource)),
-    lists: new Map([...declared.lists].filter(([, resource]) => isUsed(resource))),
-    paused: new Set(paused.items.map(keyOf)),
-  }
-  const frozen = Map.groupBy(
-    all.filter((one) => !isUsed(one)),
-    parentOf,
-  )
-  const freezerOf = ({ parent, namespace }: Claim): Resource | undefined =>
-    frozen
-      .get(parent)
-      ?.find(({ metadata }) => (namespace ?? metadata.namespace) === metadata.namespace)
-  const ledger = await ledgerOf(cluster, declared, options)
-  const stored = ledger?.claims ?? []
-  const claims = stored.concat(impliedLogins(stored, wanted.items, options))
+): Policy {
   const taken = takenClaims(wanted, claims, options)
-  const policy: Policy = {
+  return {
     ...options,
     covers: (claim) => (options.covers(claim) || taken.has(claim)) && !freezerOf(claim),
     isSibling: (claim) => options.covers(claim) || options.isSibling?.(claim) === true,
   }
-  const recorded = claims.filter(policy.covers)
-  // A neighbour keeps its data, and the access whose namespace is not recorded.
+}
+
+/** A neighbour keeps its data, and the access whose namespace is not recorded. Returns keys. */
+async function keptByNeighbours(
+  cluster: Cluster,
+  recorded: readonly Claim[],
+  options: Options,
+): Promise<string[]> {
   const unplaced = new Set(
     recorded.filter((one) => !ACCESS.has(one.type) || !one.namespace).map(keyOf),
   )
-  for (const item of (await translate(options.neighbours ?? [])).items)
-    if (unplaced.has(keyOf(item))) wanted.paused.add(keyOf(item))
-  const seen = await observe(cluster, wanted, recorded)
-  // The operator does not ask who has created a topic.
-  const unwritten = await findUnwritten(cluster, options.owns ? [] : recorded, seen.states)
-  const difference = diff(all.filter(isUsed), wanted, { ...seen, unwritten, claims }, policy)
+  const { items } = await translate(cluster, options.neighbours ?? [], options)
+  return items.map(keyOf).filter((key) => unplaced.has(key))
+}
 
-  const facts = { ...seen, claims, changes: difference.changes }
+/** Reports each resource that reaches for another owner's item or for a super user. */
+function refuseTrespasses(
+  { declared, wanted }: Declaration,
+  facts: Observed & Pick<Difference, 'changes'>,
+  policy: Policy,
+): { readonly refused: Set<string>; readonly rivals: string[] } {
   const trespasses = [secondOwners, superUserNames].flatMap((find) =>
     find(wanted.items, facts, policy),
   )
   const told = new Set<string>()
   for (const { item, message, isTolerated } of trespasses) {
     const key = JSON.stringify([parentOf(item.resource), message, isTolerated])
-    const list = isTolerated ? warnings : faults
+    const list = isTolerated ? declared.warnings : declared.faults
     if (!told.has(key)) list.push(faultOf({ ...item, item, edits: [] }, message))
     told.add(key)
   }
   const trespassers = new Set(
     trespasses.flatMap((one) => (one.isTolerated ? [] : one.item.resource)),
   )
-  const refused = new Set(wanted.items.filter((one) => trespassers.has(one.resource)).map(keyOf))
-  const fail: Run['fail'] = (change, message, field) => {
-    refused.add(keyOf(change))
-    faults.push(faultOf(change, message, field))
+  return {
+    refused: new Set(wanted.items.filter((one) => trespassers.has(one.resource)).map(keyOf)),
+    rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
   }
-  const lockouts = lockedOut(wanted.items, seen.states)
-  // The files' own password goes only if its successor works.
-  for (const change of difference.changes.filter(({ keepsAccess }) => keepsAccess)) {
+}
+
+/** The files' own password goes only if its successor works. */
+function refuseLockouts(
+  changes: readonly Change[],
+  lockouts: readonly Fault[],
+  recorded: readonly Claim[],
+  fail: Run['fail'],
+): void {
+  for (const change of changes.filter(({ keepsAccess }) => keepsAccess)) {
     const lockout = lockouts.find(({ origin }) => origin === change.resource?.origin)
     if (lockout && recorded.some((one) => keyOf(one) === keyOf(change)))
       fail(change, lockout.message)
   }
-  for (const [type, changes] of Map.groupBy(difference.changes, ({ type }) => type))
-    await driverOf(cluster, type).check?.({ ...cluster, ...options, fail }, changes)
-  for (const { origin } of faults) faulty.add(origin)
-  for (const change of difference.changes)
-    if (change.resource !== undefined && !isUsed(change.resource)) refused.add(keyOf(change))
-  const possible = difference.changes.filter((change) => !refused.has(keyOf(change)))
-  const states = [...seen.states.values()]
-  const isOpen =
-    possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
-  const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
-  warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
+}
+
+/** Returns the test of whether the run drops a claim, because its resource is now unmanaged. */
+function releasesOf(
+  { wanted, pausedItems, freezerOf }: Declaration,
+  options: Options,
+): (claim: Claim) => boolean {
   const unmanaged = new Set(
-    paused.items.filter((one) => isUnmanaged(one.resource.metadata)).map(keyOf),
+    pausedItems.filter((one) => isUnmanaged(one.resource.metadata)).map(keyOf),
   )
   for (const item of wanted.items) unmanaged.delete(keyOf(item))
-  const isReleased = (one: Claim): boolean =>
-    options.covers(one) &&
-    (unmanaged.has(keyOf(one)) || isUnmanaged(freezerOf(one)?.metadata ?? {}))
-  return {
-    ...difference,
-    claims: difference.claims.filter((one) => !isReleased(one)),
-    lockouts: lockouts.length,
-    stages,
-    changes: stages.flat(),
-    faults,
-    warnings,
-    refused,
-    ledger,
-    recorded: [...recorded, ...claims.filter(isReleased)],
-    rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
-  }
+  return (claim) =>
+    options.covers(claim) &&
+    (unmanaged.has(keyOf(claim)) || isUnmanaged(freezerOf(claim)?.metadata ?? {}))
 }
