@@ -38,6 +38,10 @@ export async function printFields(io: Io, fields: Row, json: boolean): Promise<v
   await io.out.write(`${lines.join('\n')}\n`)
 }
 
+/** Prints the lines in one write. */
+export const printLines = (sink: Io['out'], lines: readonly string[]): Promise<void> =>
+  sink.write(lines.map((line) => `${line}\n`).join(''))
+
 /** Prints a status message. Prints nothing with `--json`, where callers use the exit code. */
 export async function printStatus(io: Io, json: boolean, text: string): Promise<void> {
   if (!json) await io.out.write(`${text}\n`)

@@ -14,7 +14,7 @@ import { makePlan, type Options, type Plan } from '../../../src/manage/apply/pla
 import { faultText, isAnnotated, isPaused, resourceOf } from '../../../src/manage/apply/resource.ts'
 import type { Fault } from '../../../src/manage/apply/resource.ts'
 import { carryOut } from '../../../src/manage/apply/write.ts'
-import { revokedSubjects } from '../../../src/manage/client/admin/access.ts'
+import { revocationsOf } from '../../../src/manage/client/admin/access.ts'
 import type { Connection } from '../cluster/session.ts'
 import type { Context, Stratalog } from '../cluster/spec.ts'
 import { isBrief } from '../kube.ts'
@@ -98,8 +98,7 @@ export class Application {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
       managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
-      barred: new Set(await revokedSubjects(client, 'barred')),
-      revoked: new Set(await revokedSubjects(client)),
+      ...(await revocationsOf(client)),
       certificateUser: certificateUsers(client),
     }
     for (const object of own.filter((one) => !isDeleted(one))) {

@@ -11,7 +11,8 @@ import type { FileSet } from './files.ts'
 import type { Metadata } from '../../manage/apply/kinds.ts'
 import type { Sources } from '../../manage/apply/model.ts'
 import { clusterOf, type Resource } from '../../manage/apply/resource.ts'
-import { isSelected, type SetFlags } from './sets.ts'
+import { selects } from './selection.ts'
+import type { SetFlags } from './sets.ts'
 
 interface KubernetesSecret {
   readonly kind: string
@@ -23,10 +24,6 @@ interface KubernetesSecret {
 /** A certificate has several lines. An editor's last line break is no part of a secret. */
 const readValue = async (path: string, what: string): Promise<string> =>
   (await readText(path, what)).replace(/[\r\n]+$/, '')
-
-/** Whether the flags select an object. */
-export const selects = (flags: SetFlags, metadata: Metadata): boolean =>
-  isSelected(flags, { cluster: clusterOf(metadata), namespace: metadata.namespace })
 
 const agree = (a?: string, b?: string): boolean => (a ?? b) === (b ?? a)
 const canUse = ({ metadata }: Resource, secret: Metadata): boolean =>

@@ -41,5 +41,7 @@ export function exportCommand(io: Io): Command {
     .addOption(urlOption())
     .description('print topics, users, rights and schemas as files for apply')
     .option('--only <type,...>', CREATED.join(', '))
-    .action(async (flags: ListingFlags) => (await import('../apply/run.ts')).exportFiles(io, flags))
+    .action(async (flags: ListingFlags) =>
+      (await import('../apply/export.ts')).exportFiles(io, flags),
+    )
 }

@@ -177,7 +177,7 @@ function fateOfLogin({ name, fields }: State, named: readonly Claim[]): Fate | n
 }
 
 /** Whether a deletion may hit what others rely on. */
-function isDoubtful(
+function mayHitOthers(
   state: State,
   claims: readonly Claim[],
   resource: Resource | undefined,
@@ -227,8 +227,8 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   if (resource !== undefined || (run.prunes && claims.length > 0)) {
     const edits = type === 'login' ? [NO_CERTIFICATES] : []
     const keepsAccess = type === 'user' && run.lists.has(keyOf(state))
-    const isAdopted = isDoubtful(state, claims, resource, run)
-    return { change: { type, name, state, resource, edits, keepsAccess, isAdopted } }
+    const isDoubtful = mayHitOthers(state, claims, resource, run)
+    return { change: { type, name, state, resource, edits, keepsAccess, isDoubtful } }
   }
   if (claims.length > 0) return { claims, why: '--prune deletes it', isExcess: isGrant(state) }
   if (covered.length > 0) return { why: 'these files did not create it' }

@@ -110,8 +110,8 @@ export interface Change extends Named {
   readonly edits: readonly Edit[]
   /** Marks the deletion of a password whose user now has another login. Others revoke the user. */
   readonly keepsAccess?: boolean
-  /** Marks a deletion that others may not expect, as of an item that the files have adopted. */
-  readonly isAdopted?: boolean
+  /** Marks a deletion that may hit what others rely on, such as an adopted item. */
+  readonly isDoubtful?: boolean
 }
 
 /** Whether a change creates its item. */

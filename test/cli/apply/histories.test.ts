@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { DRIVERS, labelOf } from '../../../src/manage/apply/drivers/all.ts'
-import { revokedSubjects } from '../../../src/manage/client/admin/access.ts'
+import { revocationsOf } from '../../../src/manage/client/admin/access.ts'
 import { Client } from '../../../src/manage/client/client.ts'
 import { resolveTarget } from '../../../src/cli/profile.ts'
 import { SecureFixture } from '../security/fixture.ts'
@@ -184,7 +184,7 @@ class History {
     const cluster = { client, target, http: () => Promise.reject(new Error('No HTTP')) }
     const reads = [DRIVERS.acl, DRIVERS.member, DRIVERS.user].map((one) => one.read(cluster, null))
     const lines = (await Promise.all(reads)).flat().map(labelOf)
-    const revoked = await revokedSubjects(client).finally(() => client.close())
+    const revoked = [...(await revocationsOf(client).finally(() => client.close())).revoked]
     const holders = this.#teams.flatMap(({ users }) =>
       [...users].filter(([, one]) => !one.hasPassword),
     )

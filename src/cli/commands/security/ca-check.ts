@@ -3,7 +3,7 @@
 import { X509Certificate } from 'node:crypto'
 import { OperatingError, asError } from '../../../base/errors.ts'
 import type { CertificateFacts } from '../../../ports/machine.ts'
-import { revokedSubjects } from '../../../manage/client/admin/access.ts'
+import { revocationsOf } from '../../../manage/client/admin/access.ts'
 import { Client } from '../../../manage/client/client.ts'
 import { gatherCluster } from '../../doctor/cluster-facts.ts'
 import { resolveTarget } from '../../profile.ts'
@@ -63,5 +63,6 @@ export function confirmStep(
 export async function revokedAt(profile: string, stopped: AbortSignal): Promise<readonly string[]> {
   const { bootstrap, security } = await resolveTarget({ profile })
   const client = await Client.connect(bootstrap, stopped, security)
-  return revokedSubjects(client).finally(() => client.close())
+  const { revoked } = await revocationsOf(client).finally(() => client.close())
+  return [...revoked]
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { KEY_PREFIX, userPrincipal } from '../../../security/identity.ts'
-import { changeAccess, revokedSubjects } from '../../../manage/client/admin/access.ts'
+import { changeAccess, revocationsOf } from '../../../manage/client/admin/access.ts'
 import type { Io } from '../../io.ts'
 import { printRows, printStatus } from '../../output.ts'
 import {
@@ -49,7 +49,7 @@ export const revocationCommands = (io: Io): Command[] => [
         : 'also with earlier certificates and keys'
       const subject = subjectOf(name)
       await withClient(flags, io, async (client) => {
-        if (!(await revokedSubjects(client)).includes(subject))
+        if (!(await revocationsOf(client)).revoked.has(subject))
           throw new OperatingError('absent', `${subject} is not in 'stratalog user revoked'`)
         await changeAccess(client, { action, subject })
       })
@@ -58,7 +58,8 @@ export const revocationCommands = (io: Io): Command[] => [
   withListing(new Command('revoked'))
     .description('list the revoked users and certificates')
     .action(async (flags: ListingFlags) => {
-      const rows = (await withClient(flags, io, revokedSubjects)).map((subject) => ({ subject }))
+      const { revoked } = await withClient(flags, io, revocationsOf)
+      const rows = [...revoked].map((subject) => ({ subject }))
       await printRows(io, rows, { json: flags.json === true, empty: 'nothing is revoked' })
     }),
 ]

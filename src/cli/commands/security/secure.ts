@@ -4,7 +4,7 @@
 import { join } from 'node:path'
 import { Argument, Command, Option } from 'commander'
 import type { Io } from '../../io.ts'
-import { printRows } from '../../output.ts'
+import { printLines, printRows } from '../../output.ts'
 import { clientSettings } from '../../../security/client-settings.ts'
 import type { ClientAccess } from '../../../security/client-settings.ts'
 import type { CaKind, CaStep } from '../../../manage/secure/ca-steps.ts'
@@ -103,7 +103,7 @@ function initCommand(io: Io): Command {
       const { createFolder } = await import('../../../manage/secure/folder.ts')
       const expires = await createFolder({ ...flags, brokers })
       await beginRecord(dir)
-      await printLines(io, [
+      await printLines(io.out, [
         `Created ${dir}. Keep it private: it holds every key of the cluster.`,
         `The certificates expire on ${expires}; ` +
           `'stratalog secure renew --dir ${dir}' replaces them.`,
@@ -115,7 +115,10 @@ function initCommand(io: Io): Command {
         '',
       ])
       await printStart(io, dir, brokers)
-      await printLines(io, ['', `The password of ${admin} is in ${join(dir, 'admin/password')}.`])
+      await printLines(io.out, [
+        '',
+        `The password of ${admin} is in ${join(dir, 'admin/password')}.`,
+      ])
       const access = {
         bootstrap: bootstrapOf(brokers, 'sasl'),
         ca: join(dir, 'ca.crt'),
@@ -164,7 +167,7 @@ function removeBrokerCommand(io: Io): Command {
       const { removeBroker } = await import('../../../manage/secure/folder.ts')
       const { broker, updated } = await removeBroker(dir, id)
       const folder = join(dir, brokerFolder(broker))
-      await printLines(io, [`Delete ${folder} and its copies. They hold the cluster's keys.`])
+      await printLines(io.out, [`Delete ${folder} and its copies. They hold the cluster's keys.`])
       await printUpdated(io, updated)
     })
 }
@@ -172,7 +175,7 @@ function removeBrokerCommand(io: Io): Command {
 async function printUpdated(io: Io, paths: readonly string[]): Promise<void> {
   if (paths.length === 0) return
   const lines = paths.map((path) => `  ${path}`)
-  await printLines(io, ['', 'These files changed. Replace their copies:', ...lines])
+  await printLines(io.out, ['', 'These files changed. Replace their copies:', ...lines])
 }
 
 function clientCommand(io: Io): Command {
@@ -182,7 +185,7 @@ function clientCommand(io: Io): Command {
     .action(async (name: string, flags: FolderFlags) => {
       const { addClient } = await import('../../../manage/secure/folder.ts')
       const { folder, bootstrap, expires } = await addClient(flags, name)
-      await printLines(io, [`Created ${folder} for User:${name}. It expires on ${expires}.`])
+      await printLines(io.out, [`Created ${folder} for User:${name}. It expires on ${expires}.`])
       const files = { ca: join(folder, 'ca.crt'), pem: join(folder, 'client.pem') }
       await printClients(io, folder, { bootstrap, ...files })
     })
@@ -201,7 +204,7 @@ function gatewayCommand(io: Io): Command {
         ...['--brokers', brokers.map((address) => `https://${address}`).join(',')],
         ...['--user', 'gateway', '--password-file', join(folder, 'password')],
       )
-      await printLines(io, [
+      await printLines(io.out, [
         `Wrote ${join(folder, 'gateway.pem')}. It expires on ${expires}; this command renews it.`,
         `Create the user gateway with a password in ${join(folder, 'password')}, and set`,
         'http.trusted.gateways=User:gateway on every broker. Then start the gateway:',
@@ -220,7 +223,7 @@ function renewCommand(io: Io): Command {
       const { client } = flags
       const renewed =
         client === undefined ? await renewBrokers(flags) : [await renewClient(flags, client)]
-      await printLines(io, [
+      await printLines(io.out, [
         ...renewed.map(({ path, expires }) => `renewed ${path} until ${expires}`),
         client === undefined
           ? 'Copy each file to its broker, which loads it without a restart.'
@@ -255,7 +258,7 @@ function replaceCaCommand(io: Io): Command {
         isRevoked: async (key) => (revoked ??= await revokedAt(profile, io.stopped)).includes(key),
         onEnded: (path) => io.err.write(`note: ${path} is revoked or expired, and stays so\n`),
       })
-      await printLines(io, [
+      await printLines(io.out, [
         `Took the step '${step}' for the ${kinds.join(' and the ')} CA in ${dir}.`,
         'Copy the .crt, .pem and .properties files to each broker, gateway and client.',
         'Brokers and gateways need no restart. Give links from this cluster their files again.',
@@ -278,9 +281,6 @@ function credentialCommand(io: Io): Command {
     })
 }
 
-const printLines = (io: Io, lines: readonly string[]): Promise<void> =>
-  io.out.write(`${lines.join('\n')}\n`)
-
 async function printStart(io: Io, dir: string, brokers: readonly PlannedBroker[]): Promise<void> {
   const rows = brokers.map((broker) => ({
     broker: broker.id,
@@ -291,7 +291,7 @@ async function printStart(io: Io, dir: string, brokers: readonly PlannedBroker[]
   }))
   await printRows(io, rows, { json: false, empty: '' })
   const paths = brokers.map((broker) => join(dir, brokerFolder(broker), SETTINGS_FILE))
-  await printLines(io, [
+  await printLines(io.out, [
     '',
     "Copy each broker's folder to its machine, and start it there:",
     ...paths.map((path) => `  ${commandLine('stratalog', 'start', '--config', path)}`),
@@ -312,7 +312,7 @@ function printClients(io: Io, folder: string, access: ClientAccess): Promise<voi
     ...clientSettings(access),
   }
   return printLines(
-    io,
+    io.out,
     Object.entries(settings).flatMap(([name, lines]) => [
       '',
       `${name}:`,

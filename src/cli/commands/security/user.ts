@@ -10,7 +10,7 @@ import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl
 import { SCRAM_MECHANISMS, scramMechanism } from '../../../security/sasl/scram.ts'
 import { userNameProblem } from '../../../security/sasl/user-name.ts'
 import { UserCondition } from '../../../wire/users.ts'
-import { changeAccess, revokedSubjects } from '../../../manage/client/admin/access.ts'
+import { changeAccess, revocationsOf } from '../../../manage/client/admin/access.ts'
 import type { Client } from '../../../manage/client/client.ts'
 import { check, retrying } from '../../../manage/client/retry.ts'
 import {
@@ -87,7 +87,7 @@ function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
         const change = { action: 'disconnect', subject: userPrincipal(name) } as const
         if (flags.disconnect) await io.err.write(await changeAccess(client, change))
         else if (exists) await io.err.write(STILL_CONNECTED)
-        else if ((await revokedSubjects(client)).includes(change.subject)) await io.err.write(HEIR)
+        else if ((await revocationsOf(client)).revoked.has(change.subject)) await io.err.write(HEIR)
       })
       await printStatus(io, false, `${verb}d user ${name}`)
     })

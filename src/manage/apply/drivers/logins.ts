@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { AccessChange } from '../../../ports/admin/security.ts'
 import { certificatesOf, userPrincipal } from '../../../security/identity.ts'
-import { changeAccess, revokedSubjects } from '../../client/admin/access.ts'
+import { changeAccess, revocationsOf } from '../../client/admin/access.ts'
 import { commandLine } from '../../shell.ts'
 import {
   keyOf,
@@ -76,8 +76,7 @@ const requestsOf = ({ name, edits }: Change): AccessChange[] =>
 /** Names, with their revocations. */
 export const logins: Driver = {
   async read({ client }, wanted) {
-    const revoked = new Set(await revokedSubjects(client))
-    const barred = new Set(await revokedSubjects(client, 'barred'))
+    const { revoked, barred } = await revocationsOf(client)
     return [...(wanted?.keys() ?? [])].map((name) => {
       const principal = userPrincipal(name)
       const fields = {

@@ -10,7 +10,7 @@ import { ITERATIONS_MIN, SALT_BYTES, saltPassword } from '../../../security/sasl
 import { SCRAM_MECHANISMS } from '../../../security/sasl/scram.ts'
 import { principalMapper } from '../../../security/tls/principal-rules.ts'
 import { UserCondition } from '../../../wire/users.ts'
-import { revokedSubjects } from '../../client/admin/access.ts'
+import { revocationsOf } from '../../client/admin/access.ts'
 import { Client } from '../../client/client.ts'
 import { check } from '../../client/retry.ts'
 import {
@@ -149,7 +149,7 @@ export const users: Driver = {
 
   async write(run, changes) {
     // A restore loses passwords without a deletion, and only then do the stored ones return.
-    const deleted = new Set(await revokedSubjects(run.client))
+    const { revoked: deleted } = await revocationsOf(run.client)
     for (const { name, item } of changes)
       if (!item || (item.secret === undefined && deleted.has(userPrincipal(name))))
         await run.sources.retire?.(name)

@@ -5,16 +5,20 @@ import type { Client } from '../client.ts'
 import { check } from '../retry.ts'
 import { alterAccess, describeUserScramCredentials } from '../security-apis.ts'
 
-/** Returns the revoked users and keys. Kafka and older brokers have none. */
-export async function revokedSubjects(
-  client: Client,
-  which: 'revoked' | 'barred' = 'revoked',
-): Promise<readonly string[]> {
+/** The subjects, such as users and keys, that the brokers refuse. */
+export interface Revocations {
+  readonly revoked: ReadonlySet<string>
+  /** Those of `revoked` that only a person may admit again. */
+  readonly barred: ReadonlySet<string>
+}
+
+/** Lists the revocations. Kafka and older brokers have none. */
+export async function revocationsOf(client: Client): Promise<Revocations> {
   // No user has this name, and an empty list would describe all.
   const body = { users: [{ name: '*' }], withRevoked: true }
   const response = await client.callAny(describeUserScramCredentials, body)
   check(response.errorCode, 'Cannot list the revocations', response.errorMessage)
-  return response[which]
+  return { revoked: new Set(response.revoked), barred: new Set(response.barred) }
 }
 
 /** Makes a change. Returns a line of warning, or '' if every broker has it. */
