@@ -26,7 +26,8 @@ import { createHttpApp, type HttpApp } from './broker/http/app.ts'
 import { preparesFounding } from './broker/member-options.ts'
 import type { DiskEncryption } from './broker/security/disk-encryption.ts'
 import type { HostPort, StartBrokerOptions } from './broker/start-options.ts'
-import { hostPortText, readConfig, resolveSettings } from './broker/start-options.ts'
+import { addressText } from './ports/network.ts'
+import { readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored, RestoreTarget } from './services/restore/broker/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
 import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
@@ -243,7 +244,7 @@ async function assemble(
   http ??= await listen()
   // `failed` reports the bug, and a later `close` returns the same promise.
   broker.supervisor.onHalt(() => void close().catch(() => undefined))
-  telemetry.log('info', 'broker started', { internal: hostPortText(broker.internalAddress) })
+  telemetry.log('info', 'broker started', { internal: addressText(broker.internalAddress) })
   return {
     kafka: broker.address,
     http: { host: http.host, port: http.port },

@@ -4,6 +4,7 @@ import type { LoadedSettings } from '../config/load.ts'
 import { loadSettings } from '../config/load.ts'
 import type { ParsedSettingsFile } from '../config/settings-file.ts'
 import { Settings } from '../config/settings.ts'
+import { addressText } from '../ports/network.ts'
 
 /** A network address. */
 export interface HostPort {
@@ -59,13 +60,13 @@ export function settingFlags(options: StartBrokerOptions): string[] {
     add('group.initial.rebalance.delay.ms', 0)
   }
   add('data.dir', options.dataDir)
-  add('listeners', options.kafka && `PLAINTEXT://${hostPortText(options.kafka)}`)
-  add('http.listen', options.http && hostPortText(options.http))
+  add('listeners', options.kafka && `PLAINTEXT://${addressText(options.kafka)}`)
+  add('http.listen', options.http && addressText(options.http))
   add('node.id', options.nodeId)
   add('cluster.id', options.clusterId)
-  add('internal.listen', options.internal && hostPortText(options.internal))
-  add('cluster.peers', options.peers?.map((peer) => `${peer.nodeId}@${hostPortText(peer)}`).join())
-  add('cluster.join', options.join?.map(hostPortText).join())
+  add('internal.listen', options.internal && addressText(options.internal))
+  add('cluster.peers', options.peers?.map((peer) => `${peer.nodeId}@${addressText(peer)}`).join())
+  add('cluster.join', options.join?.map(addressText).join())
   add('cluster.key.file', options.clusterKeyFile)
   add('broker.rack', options.rack)
   add('store.url', options.store)
@@ -74,10 +75,6 @@ export function settingFlags(options: StartBrokerOptions): string[] {
   for (const [name, value] of Object.entries(options.settings ?? {})) add(name, value)
   return flags
 }
-
-/** `host:port`, with brackets around an IPv6 host. */
-export const hostPortText = ({ host, port }: HostPort): string =>
-  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
 type ReadFile = (path: string) => Uint8Array
 

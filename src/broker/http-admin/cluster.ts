@@ -7,7 +7,7 @@ import type { BrokerDisk, ClusterRoutes, Traffic } from '../../ports/admin/clust
 import { LATENCY_BUCKETS_S } from '../../ports/telemetry.ts'
 import { Operation } from '../../security/acl/acl.ts'
 import { demand } from '../admin/actor.ts'
-import { hostPortText } from '../start-options.ts'
+import { addressText } from '../../ports/network.ts'
 import { SAMPLES_MAX, STEP_MS, type TrafficSample } from '../telemetry/traffic-history.ts'
 import { task, type Area } from './call.ts'
 
@@ -103,7 +103,7 @@ export const CLUSTER: Area<ClusterRoutes> = {
           rack: broker.rack,
           host: broker.host,
           listeners: broker.endpoints.map((endpoint) => ({
-            address: hostPortText(endpoint),
+            address: addressText(endpoint),
             protocol: call.broker.security.listeners.get(endpoint.listener)?.protocol ?? null,
           })),
           disk: answers.get(broker.id) ?? null,
