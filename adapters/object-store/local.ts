@@ -106,7 +106,10 @@ class LocalStore implements ObjectStore {
         const bytes = new Uint8Array(to - from)
         for (let at = 0; at < bytes.length;) {
           const { bytesRead } = await file.read(bytes, at, bytes.length - at, from + at)
-          if (bytesRead === 0) throw new OperatingError('corrupt', 'the file ends before its size')
+          if (bytesRead === 0) {
+            const text = `Cannot read ${this.traits.url}/${key}: the file ends before its size`
+            throw new OperatingError('corrupt', text)
+          }
           at += bytesRead
         }
         return { bytes, token: tokenOf(stats) }
@@ -352,11 +355,7 @@ const REFUSED: Readonly<Record<string, string>> = {
 /** Maps a system call error to the port's error kinds. */
 function localError(operation: string, error: unknown): unknown {
   if (error instanceof SourceError) return unwrapSource(error)
-  if (error instanceof OperatingError) {
-    return error.message.startsWith('Cannot')
-      ? error
-      : new OperatingError(error.kind, `Cannot ${operation}: ${error.message}`, error)
-  }
+  if (error instanceof OperatingError) return error
   const code = codeOf(error)
   const refused = REFUSED[code]
   if (refused !== undefined) {

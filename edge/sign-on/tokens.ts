@@ -39,9 +39,12 @@ export function phaseOf(held: HeldTokens, nowMs: number): 'fresh' | 'due' | 'exp
   return leftMs < Math.min(MARGIN_MS, held.lifetimeMs / 2) ? 'due' : 'fresh'
 }
 
+/** All 401s have one problem type, so only the words of `unauthenticated` show a reason. */
+const givesReason = (detail: string): boolean => detail.startsWith('The credential is refused')
+
 /** Explains a server's refusal of a new token. The `detail` of its 401 may give a reason. */
 export const notAccepted = ({ summary }: Tokens, detail = ''): string =>
   `The server refuses the provider's token (${summary}). ` +
-  (detail.startsWith('The credential is refused')
+  (givesReason(detail)
     ? detail
     : 'Its issuers or sasl.oauthbearer settings must match, and your access must not be revoked.')

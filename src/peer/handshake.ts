@@ -37,6 +37,9 @@ export interface Agreement {
   readonly channel: string
 }
 
+/** Both sides have the same node id. A broker that has dialed itself gets this too. */
+export class SameIdError extends OperatingError {}
+
 /** One side of a handshake. */
 export class Handshake {
   readonly #options: HandshakeOptions
@@ -129,7 +132,7 @@ function agree(ours: Hello, theirs: Hello): Agreement | OperatingError {
     )
   }
   if (ours.nodeId === theirs.nodeId) {
-    return new OperatingError(
+    return new SameIdError(
       'refused',
       `both sides have node id ${ours.nodeId}; give each broker its own --node-id and address`,
     )

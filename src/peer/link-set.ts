@@ -6,6 +6,7 @@ import { OperatingError, asError } from '../base/errors.ts'
 import type { Cancel, Clock } from '../ports/clock.ts'
 import type { Crypto } from '../ports/crypto.ts'
 import type { Address, Connection, ConnectionHandler, Network } from '../ports/network.ts'
+import { ConnectError } from '../ports/network.ts'
 import type { Counter, Telemetry } from '../ports/telemetry.ts'
 import { CallError } from './calls.ts'
 import { FrameWriter } from './frames.ts'
@@ -291,9 +292,10 @@ export class LinkSet {
   }
 
   #connectFailure(action: string, cause: Error): DialFailure {
-    const why = cause.message.replace(/^Cannot connect to \S+ /, '')
+    const { errno, reason: why } =
+      cause instanceof ConnectError ? cause : { errno: '', reason: cause.message }
     const isRefused = cause instanceof OperatingError && cause.kind === 'refused'
-    const isUnresolved = why === 'ENOTFOUND' || why === 'EAI_AGAIN'
+    const isUnresolved = errno === 'ENOTFOUND' || errno === 'EAI_AGAIN'
     const advice = isUnresolved
       ? '; the host name does not resolve, so correct the address or its DNS record'
       : '; check that the broker runs and that its internal address is reachable'
@@ -301,8 +303,8 @@ export class LinkSet {
       ? new CallError('unreachable', `${action}: ${why}`, 'refused', cause)
       : new CallError('unreachable', `${action}: ${why}${advice}`, 'retry', cause)
     if (isRefused || isUnresolved) this.#log.unreachable(error.message)
-    if (why === 'ECONNREFUSED') return { cause: 'vacant', error }
-    return { cause: why === 'ECONNRESET' ? 'reset' : 'other', error }
+    if (errno === 'ECONNREFUSED') return { cause: 'vacant', error }
+    return { cause: errno === 'ECONNRESET' ? 'reset' : 'other', error }
   }
 
   #handshakeFailure(action: string, { cause, fault }: LinkEnd): DialFailure {

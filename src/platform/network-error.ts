@@ -1,5 +1,6 @@
 // Translates listen and connect failures into OperatingErrors, and formats addresses for logs.
 import { OperatingError } from '../base/errors.ts'
+import { ConnectError } from '../ports/network.ts'
 import { errnoOf } from './disk-error.ts'
 
 /** The cause and remedy of common listen failures, by errno code. */
@@ -31,9 +32,13 @@ const connectCode = (error: unknown): string => {
   return (code ?? errnoOf(error)) || String(error)
 }
 
-/** Wraps a connect failure. The kind is always `retry`. */
-export const connectError = (host: string, port: number, error: unknown): OperatingError =>
-  new OperatingError('retry', `Cannot connect to ${host}:${port}: ${connectCode(error)}`, error)
+/** Wraps a connect failure. The kind is `retry`, or `refused` with `advice`. */
+export const connectError = (
+  host: string,
+  port: number,
+  error: unknown,
+  advice?: string,
+): ConnectError => new ConnectError({ host, port }, connectCode(error), error, advice)
 
 /** `host:port`, with brackets around an IPv6 host. */
 export const addressText = (host: string | undefined, port: number | undefined): string =>

@@ -3,6 +3,7 @@
 // job: it watches `queuedBytes` and `onDrain`, and pauses reading when the queue is too long.
 //
 // Implemented by platform/network.ts. Contract: test/contract/network.ts.
+import { OperatingError } from '../base/errors.ts'
 
 /** Receives a connection's events. Calls are never reentrant and never follow `onClose`. */
 export interface ConnectionHandler {
@@ -84,6 +85,22 @@ export interface ClientTls {
   readonly passphrase?: string
 }
 
+/** A failed attempt to connect. `errno` is a code such as ECONNREFUSED, if there is one. */
+export class ConnectError extends OperatingError {
+  readonly errno: string
+  /** The message without the address. */
+  readonly reason: string
+
+  /** Only a failure that a retry cannot cure has `advice`. Its kind is `refused`. */
+  constructor({ host, port }: Address, errno: string, cause?: unknown, advice?: string) {
+    const reason = advice === undefined ? errno : `${errno}; ${advice}`
+    const kind = advice === undefined ? 'retry' : 'refused'
+    super(kind, `Cannot connect to ${host}:${port}: ${reason}`, cause)
+    this.errno = errno
+    this.reason = reason
+  }
+}
+
 /** Accepts and opens connections. */
 export interface Network {
   /**
@@ -92,9 +109,8 @@ export interface Network {
    */
   listen(address: Address, accept: Accept): Promise<Listener>
   /**
-   * Connects to `address`. Throws `retry` if the peer is unreachable, with the message `Cannot
-   * connect to HOST:PORT: CODE`. The code is ECONNREFUSED if no process listens there. `signal`
-   * abandons a pending attempt, but a transport may ignore it.
+   * Connects to `address`. Throws a ConnectError, with ECONNREFUSED if no process listens
+   * there. `signal` abandons a pending attempt, but a transport may ignore it.
    */
   connect(address: Address, open: Accept, signal?: AbortSignal): Promise<Connection>
 }

@@ -2,10 +2,10 @@
 import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { concatBytes, hex } from '../../src/base/bytes.ts'
-import { OperatingError } from '../../src/base/errors.ts'
 import { Handshake, hmacSha256 } from '../../src/peer/handshake.ts'
 import type { PeerNetworkOptions } from '../../src/peer/link-set.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
+import { ConnectError } from '../../src/ports/network.ts'
 import { Recorder, Fixture, addressOf } from './fixture.ts'
 
 test.each([0, 16, 64, 65])('hmacSha256() matches OpenSSL for a key of %i bytes', (length) => {
@@ -57,10 +57,7 @@ test('A clock that is hours off causes only a warning', async () => {
 })
 
 test.each([
-  [
-    'does not resolve',
-    () => Promise.reject(new OperatingError('retry', 'Cannot connect to b2:1: ENOTFOUND')),
-  ],
+  ['does not resolve', () => Promise.reject(new ConnectError(addressOf(2), 'ENOTFOUND'))],
   ['ETIMEDOUT', () => new Promise<never>(() => undefined)],
 ])('A call fails within a second with "%s"', async (text, connect) => {
   const rig = new Fixture()

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { equalBytes } from '../../src/base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../src/base/errors.ts'
 import { failureOf } from '../../src/peer/calls.ts'
+import { SameIdError } from '../../src/peer/handshake.ts'
 import { ECHO, OTHER, Recorder, Fixture, addressOf } from './fixture.ts'
 
 async function linked() {
@@ -140,6 +141,12 @@ test('call() runs its own handler without the network', async () => {
   const request = { bytes: Uint8Array.of(7) }
   expect(await peers.call(ECHO, 1, request, { deadlineMs: -1 })).toBe(request)
   await expect(peers.call(OTHER, 1, request)).rejects.toMatchObject({ failure: 'unserved' })
+})
+
+test('call() tells a broker that an address leads back to it', async () => {
+  const { rig, one } = await linked()
+  const error = (await rig.call(one, addressOf(1))) as Error
+  expect([failureOf(error), error.cause instanceof SameIdError]).toEqual(['unreachable', true])
 })
 
 test("tryCall() returns null for another broker's trouble, but not for its own", async () => {

@@ -5,6 +5,7 @@ import { assert } from '../../src/base/assert.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import type { Connection, ConnectionHandler, Listener, Network } from '../../src/ports/network.ts'
+import { ConnectError } from '../../src/ports/network.ts'
 import type { Scheduler } from './clock.ts'
 import { SimConnection } from './connection.ts'
 import type { Link } from './connection.ts'
@@ -223,8 +224,7 @@ export class SimNetwork implements Link {
         over = true
         cancelTimeout()
         this.counts.refused++
-        const text = `Cannot connect to ${to.host}:${to.port}: ${why}`
-        reject(new OperatingError('retry', text, Object.assign(new Error(why), { code: why })))
+        reject(new ConnectError(to, why, Object.assign(new Error(why), { code: why })))
       }
       const cancelTimeout = this.#scheduler.schedule(this.options.connectMs, () =>
         refuse('ETIMEDOUT'),

@@ -55,6 +55,7 @@ function tryBegin(database: DatabaseSync): boolean {
     database.exec('BEGIN EXCLUSIVE')
     return true
   } catch (error) {
+    // Deno gives SQLite's errors no number, so only the text shows SQLITE_BUSY.
     if (String(error).includes('locked')) return false
     throw error
   }

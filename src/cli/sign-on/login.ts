@@ -7,6 +7,7 @@ import { isConfidential } from '../../../edge/upstream/discovery.ts'
 import { OperatingError, UsageError } from '../../base/errors.ts'
 import { StratalogError } from '../../client/error.ts'
 import { Transport, type ConnectOptions } from '../../client/transport.ts'
+import { DisabledMechanismError } from '../../manage/client/login.ts'
 import type { Session } from '../../ports/gateway/session.ts'
 import { urlOf, withHttp } from '../http.ts'
 import { withClient } from '../commands/common.ts'
@@ -90,10 +91,10 @@ async function acceptingBrokers(target: Target, { token }: Tokens, io: Io): Prom
     return kafkaAddresses(bootstrap, tls)
   } catch (error) {
     io.stopped.throwIfAborted()
-    const reason = (error as Error).message.replace(
-      /(?<=OAUTHBEARER is disabled).*/s,
-      "; add it to the brokers' sasl.enabled.mechanisms",
-    )
+    const reason =
+      error instanceof DisabledMechanismError
+        ? `${error.finding}; add it to the brokers' sasl.enabled.mechanisms`
+        : (error as Error).message
     await io.err.write(`note: only commands that use HTTP get this login. ${reason}\n`)
     return []
   }

@@ -77,12 +77,12 @@ export async function changeLogins(
 }
 
 async function lock(path: string): Promise<() => Promise<void>> {
-  const { lockPath } = await import('../../platform/process/lock.ts')
+  const { LockHeldError, lockPath } = await import('../../platform/process/lock.ts')
   for (const endMs = performance.now() + LOCK_MS_MAX; ;) {
     try {
       return await lockPath(path)
     } catch (error) {
-      if (!String(error).includes('held by') || performance.now() > endMs) throw error
+      if (!(error instanceof LockHeldError) || performance.now() > endMs) throw error
     }
     await new Promise((resolve) => setTimeout(resolve, LOCK_RETRY_MS * (1 + Math.random())))
   }

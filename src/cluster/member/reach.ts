@@ -2,6 +2,7 @@
 // takes part in Raft, because its peers respond on its links. It would then be chosen as a leader
 // or a replica that nobody can connect to.
 import { OperatingError, asError } from '../../base/errors.ts'
+import { SameIdError } from '../../peer/handshake.ts'
 import { ADDRESS_REMEDIES } from '../../peer/internal-listener.ts'
 import type { Address } from '../../ports/network.ts'
 import type { MemberContext } from './context.ts'
@@ -9,7 +10,7 @@ import type { BrokerProcess, PeerAddress } from './member-state.ts'
 import { addressText } from './member-state.ts'
 import { IDENTIFY } from './methods.ts'
 
-/** Older brokers use the same words, so `isMiss` recognizes their errors too. */
+/** Released brokers send and recognize only these words, so they are part of the protocol. */
 const missText = (id: number): string => `cannot reach broker ${id} at `
 
 /** Asks which process listens at an address. Returns the error if none responds in a session. */
@@ -57,5 +58,5 @@ export function reachAdvice({ options }: MemberContext, advertised: Address): st
 /** Whether this broker's address leads back to it. The handshake then finds its id twice. */
 export async function reachesItself(context: MemberContext, self: PeerAddress): Promise<boolean> {
   const reached = await identify(context, self)
-  return reached instanceof Error && reached.message.includes(`both sides have node id ${self.id};`)
+  return reached instanceof Error && reached.cause instanceof SameIdError
 }

@@ -8,6 +8,18 @@ import { createCrypto } from '../../platform/crypto.ts'
 import { createHashing } from '../../platform/hashing.ts'
 import type { Login } from '../../security/sasl/client.ts'
 
+/** The listener uses SASL, but not the login's mechanism. */
+export class DisabledMechanismError extends KafkaError {
+  /** The message without its advice. */
+  readonly finding: string
+
+  constructor(finding: string, offered: readonly string[]) {
+    const advice = `use --mechanism ${offered.join(' or ')}`
+    super(ErrorCode.UNSUPPORTED_SASL_MECHANISM, `${finding}; ${advice}`)
+    this.finding = finding
+  }
+}
+
 /** Authenticates to the broker at `where`. Returns the session lifetime in ms, 0 if unlimited. */
 export function logIn(
   call: Call,
@@ -15,21 +27,21 @@ export function logIn(
   where: string,
   rejection: string = rejectionOf(login),
 ): Promise<number> {
-  const reasonOf = (refusal: Refusal): string | null => {
+  const action = `Cannot log in at ${where}`
+  const explain = (refusal: Refusal): KafkaError => {
+    const { errorCode } = refusal
+    const refused = (reason: string | null): KafkaError =>
+      new KafkaError(errorCode, reason ? `${action}: ${reason}` : action)
     if (!('mechanisms' in refusal)) {
-      const isRejected = refusal.errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED
-      return isRejected ? rejection : refusal.errorMessage
+      const isRejected = errorCode === ErrorCode.SASL_AUTHENTICATION_FAILED
+      return refused(isRejected ? rejection : refusal.errorMessage)
     }
-    const offered = refusal.mechanisms.join(' or ')
-    return refusal.errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM && offered !== ''
-      ? `${login.mechanism} is disabled; use --mechanism ${offered}`
-      : 'the listener does not use SASL; omit the user or use another port'
+    const { mechanisms } = refusal
+    return errorCode === ErrorCode.UNSUPPORTED_SASL_MECHANISM && mechanisms.length > 0
+      ? new DisabledMechanismError(`${action}: ${login.mechanism} is disabled`, mechanisms)
+      : refused('the listener does not use SASL; omit the user or use another port')
   }
-  const ports = { hashing: createHashing(), crypto: createCrypto() }
-  return authenticate(call, login, ports, (refusal) => {
-    const parts = [`Cannot log in at ${where}`, reasonOf(refusal)]
-    return new KafkaError(refusal.errorCode, parts.filter(Boolean).join(': '))
-  })
+  return authenticate(call, login, { hashing: createHashing(), crypto: createCrypto() }, explain)
 }
 
 /** The broker does not tell an unauthenticated client which part was wrong. */

@@ -15,9 +15,15 @@ const PID_SUFFIX = '.pid'
 /** Keeps locked databases reachable. Garbage collection would close them and drop the lock. */
 const held = new Set<object>()
 
+/** A process holds the lock. The kind is `refused`. */
+export class LockHeldError extends OperatingError {}
+
+/** Deno gives SQLite's errors no number, so only the text shows SQLITE_BUSY. */
+const isLocked = (error: unknown): boolean => String(error).includes('locked')
+
 /**
  * Acquires the lock at the absolute `path` and returns an idempotent release function. Throws
- * `refused` with the holder's pid if any process, including this one, holds the lock.
+ * LockHeldError with the holder's pid if any process, including this one, holds the lock.
  */
 export const lockPath = async (path: string): Promise<() => Promise<void>> => {
   const { DatabaseSync } = await import('node:sqlite')
@@ -50,7 +56,7 @@ export const lockPath = async (path: string): Promise<() => Promise<void>> => {
 }
 
 const lockError = async (path: string, error: unknown): Promise<OperatingError> => {
-  if (!String(error).includes('locked')) {
+  if (!isLocked(error)) {
     return new OperatingError('refused', `Cannot lock ${path}: ${String(error)}`, error)
   }
   // The holder may not have written its pid file yet.
@@ -59,7 +65,7 @@ const lockError = async (path: string, error: unknown): Promise<OperatingError> 
     () => '',
   )
   const holder = pid === '' ? 'another process' : `process ${pid}`
-  return new OperatingError(
+  return new LockHeldError(
     'refused',
     `Cannot lock ${path}: held by ${holder}; stop it, or use another directory`,
     error,

@@ -13,7 +13,7 @@ import { RUNTIME } from '../process/runtime.ts'
 import { bindServer } from '../sockets/node-socket.ts'
 import { sendAlerts } from './alert.ts'
 import type { TlsEndpoint } from './certificates.ts'
-import { HUNG_UP, isPlaintext, serverFault } from './faults.ts'
+import { isHangUp, isPlaintext, serverFault } from './faults.ts'
 
 const HANDSHAKE_MS = 10_000
 /** The first byte of a TLS handshake record. */
@@ -175,7 +175,11 @@ class Acceptor {
     if (pending === undefined) return
     const reason = isPlaintext(error) ? this.#plaintextReason : serverFault(error)
     // A health check connects and sends nothing.
-    this.#reject(pending, pending.socket.bytesRead === 0 ? null : reason)
+    this.#reject(
+      pending,
+      pending.socket.bytesRead === 0 ? null : reason,
+      isHangUp(error) ? 'info' : 'warn',
+    )
   }
 
   #evict(): void {
@@ -185,13 +189,13 @@ class Acceptor {
   }
 
   /** Closes the connection, and reports it at most once. */
-  #reject(pending: Pending, reason: string | null): void {
+  #reject(pending: Pending, reason: string | null, level: 'info' | 'warn' = 'warn'): void {
     const { options } = this.#endpoint
     const { reporter = this.#endpoint.reporter } = this.#service
     this.#forget(pending)
     if (this.#bySocket.delete(pending.socket) && reason !== null) {
       const from = { listener: options.listener, host: pending.host }
-      reporter.rejected(from, reason, reason === HUNG_UP ? 'info' : 'warn')
+      reporter.rejected(from, reason, level)
     }
     pending.socket.destroy()
   }

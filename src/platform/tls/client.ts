@@ -12,10 +12,8 @@ import { openTls, whenConnected } from '../sockets/node-socket.ts'
 import { clientFault } from './faults.ts'
 
 function failureOf({ host, port }: Address, error: unknown, advice?: string): OperatingError {
-  const plain = connectError(host, port, error)
   const fault = clientFault(error)
-  if (fault === undefined) return plain
-  return new OperatingError('refused', `${plain.message}; ${advice ?? fault}`, error)
+  return connectError(host, port, error, fault && (advice ?? fault))
 }
 
 /** Returns the client's certificate with its decrypted key. Throws UsageError. */

@@ -7,8 +7,7 @@ type Explanations = readonly (readonly [RegExp, string])[]
 
 const UNTRUSTED = /UNABLE_TO_|SELF_SIGNED|CERT_|INVALID_CA|UNSPECIFIED|invalid peer certificate/
 
-/** A healthy client does this too, if another server has answered first, or after a timeout. */
-export const HUNG_UP: string =
+const HUNG_UP =
   'The client hung up during the TLS handshake: if it cannot connect, check that it ' +
   "trusts the server's CA, and that the certificate is valid and names the dialed host"
 
@@ -61,6 +60,9 @@ function explain(explanations: Explanations, error: unknown): string | undefined
 /** Whether an inbound handshake failed because the client does not use TLS. */
 export const isPlaintext = (error: unknown): boolean =>
   /WRONG_VERSION_NUMBER|PACKET_LENGTH|HTTP_REQUEST/.test(errnoOf(error))
+
+/** A healthy client hangs up too, if another server has answered first, or after a timeout. */
+export const isHangUp = (error: unknown): boolean => explain(ON_SERVER, error) === HUNG_UP
 
 /** Returns the cause and remedy of an inbound failure. `error` is an Error or a code. */
 export const serverFault = (error: unknown): string =>

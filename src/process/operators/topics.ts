@@ -74,7 +74,7 @@ export function sourceOf(topic: string, options: ReadOptions<unknown>, isTable: 
     if (format === 'registry' && !keepsQuotes) stored.key = unquoted(stored.key)
     // The broker leaves a value of another cluster's registry raw, and it could pass for JSON.
     const [name, text] = stored.headers.at(-1) ?? []
-    if (format === 'registry' && name === 'stratalog-decode-error' && text?.startsWith('The value'))
+    if (format === 'registry' && name === 'stratalog-decode-error' && text && blamesValue(text))
       throw new Error(text)
     const isDeletion = isTable && stored.isNull
     const item = schema && !isDeletion ? parsed(stored, schema) : stored
@@ -126,3 +126,6 @@ export function sinkOf(input: Step, topic: string, options: WriteOptions, isTabl
   if (format !== 'registry') return sink
   return { ...sink, registry: { schema: schemaId ?? 'latest', message } }
 }
+
+/** Brokers say only in a decode error's words whether the key or the value has failed. */
+const blamesValue = (message: string): boolean => message.startsWith('The value')

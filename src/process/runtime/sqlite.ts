@@ -15,7 +15,12 @@ const SAVE_MS_MAX = 120_000
 const REST_FACTOR = 100
 /** The rows of one statement. */
 const ROWS = 64
-const DAMAGE = /malformed|not a database|no such/
+
+/** Deno gives SQLite's errors no number, so only their text tells them apart. */
+function faultOf(cause: unknown): 'locked' | 'damaged' | null {
+  if (messageOf(cause).includes('locked')) return 'locked'
+  return /malformed|not a database|no such/.test(messageOf(cause)) ? 'damaged' : null
+}
 
 /** The local copy was damaged and has been removed. */
 export class DamagedCopy extends ProcessorError {}
@@ -60,14 +65,14 @@ export function openCopy(directory: string, task: number, cacheBytes: number): L
       return new LocalCopy(path, database, cacheBytes)
     } catch (cause) {
       database?.close()
-      if (!messageOf(cause).includes('locked') || slot === SLOTS_MAX) throw failure(path, cause)
+      if (faultOf(cause) !== 'locked' || slot === SLOTS_MAX) throw failure(path, cause)
     }
   }
 }
 
 function failure(path: string, cause: unknown): ProcessorError {
   const text = `Cannot use the local state in ${path}: ${messageOf(cause)}.`
-  if (!DAMAGE.test(messageOf(cause)))
+  if (faultOf(cause) !== 'damaged')
     return new ProcessorError(`${text} Free its disk, or set another 'stateDir'.`, {}, cause)
   remove(path)
   return new DamagedCopy(`${text} It is built again.`, {}, cause)

@@ -76,7 +76,7 @@ export async function send(
         if (errorCode === ErrorCode.NONE || (isRetry && errorCode === doneCode)) continue
         if (run.isPreview && errorName(errorCode).endsWith('_AUTHORIZATION_FAILED')) continue
         const message = errorMessage || errorName(errorCode)
-        const named = change.edits.findLast((edit) => message.includes(edit.field))?.field
+        const named = fieldNamedIn(message, change)
         const isFactor = errorCode === ErrorCode.INVALID_REPLICATION_FACTOR
         if (isRetriableCode(errorCode)) again.set(change, errorCode)
         else run.fail(change, message, field ?? (isFactor ? 'replicas' : named))
@@ -86,6 +86,10 @@ export async function send(
     })
   }
 }
+
+/** Kafka's responses name an invalid setting only in their message. */
+const fieldNamedIn = (message: string, { edits }: Change): string | undefined =>
+  edits.findLast(({ field }) => message.includes(field))?.field
 
 /** Refuses the edit of a field that can delete data, unless the run or the resource allows it. */
 export function refuseLoss(run: Run, change: Change, field: string, what: string): void {

@@ -147,7 +147,7 @@ function indexCommand(io: Io): Command {
           } catch (error) {
             if (!(error instanceof StratalogError)) throw error
             // An older gateway knows no conditions, like a broker that gives no id.
-            if (error.detail.includes('Expected only')) return table.define({ indexes })
+            if (isUnknownMember(error)) return table.define({ indexes })
             if (error.status !== 412 || attempt === ATTEMPTS_MAX) throw error
           }
         }
@@ -156,6 +156,9 @@ function indexCommand(io: Io): Command {
       await printRows(io, rows, { json, empty: 'the table has no indexes' })
     })
 }
+
+/** Released gateways refuse an unknown member of a body with a plain 400 and these words. */
+const isUnknownMember = ({ detail }: StratalogError): boolean => detail.includes('Expected only')
 
 function dropCommand(io: Io): Command {
   return withUrl(new Command('drop'))

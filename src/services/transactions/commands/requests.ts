@@ -14,7 +14,7 @@ import * as producers from '../../../wire/messages/61-describe-producers.ts'
 import * as describe from '../../../wire/messages/65-describe-transactions.ts'
 import * as list from '../../../wire/messages/66-list-transactions.ts'
 import type { Input } from '../../../wire/schema.ts'
-import { MIRRORED, blockersOf } from '../core/blockers.ts'
+import { blockersOf, isMirror } from '../core/blockers.ts'
 
 const writeTxnMarkers = operation(markers.writeTxnMarkersRequest, markers.writeTxnMarkersResponse)
 const describeProducers = operation(
@@ -120,7 +120,7 @@ function openTransactions(
         for (const { partitionIndex: partition, errorCode, ...state } of partitions) {
           if (errorCode !== ErrorCode.NONE) client.invalidate(topic)
           check(leaderCode(errorCode), `Cannot describe the producers of ${topic}-${partition}`)
-          const place = { topic, partition, isMirrored: state.errorMessage === MIRRORED }
+          const place = { topic, partition, isMirrored: isMirror(state.errorMessage) }
           for (const producer of state.activeProducers) {
             if (producer.currentTxnStartOffset >= 0) open.push({ ...place, ...producer })
           }

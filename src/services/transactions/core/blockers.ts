@@ -6,6 +6,9 @@ import type { TopicPartitions } from './state.ts'
 /** The message with which DescribeProducers marks a partition of a mirror. */
 export const MIRRORED = 'The producers of a mirror belong to its source'
 
+/** DescribeProducers has no field for a mirror, so brokers mark one with these words. */
+export const isMirror = (errorMessage: string | null): boolean => errorMessage === MIRRORED
+
 /** A transaction that is open in one partition. */
 export interface OpenBranch {
   readonly topic: string

@@ -29,6 +29,10 @@ export const literal = (text: string): string => `'${text.replaceAll("'", "''")}
 /** Quotes a name for SQL. */
 export const identifier = (name: string): string => `"${name.replaceAll('"', '""')}"`
 
+/** A missing binding or dependency has the same code, so only the text tells what is missing. */
+const isAbsent = (cause: unknown): boolean =>
+  asError(cause).message.split('\n')[0]?.includes(`'${DUCKDB.name}'`) === true
+
 /** Also looks in NODE_PATH, so a release archive can stay unchanged. Deno ignores that variable. */
 function load(): typeof duckdb {
   try {
@@ -37,8 +41,7 @@ function load(): typeof duckdb {
     return createRequire(import.meta.url)(path ?? DUCKDB.name) as typeof duckdb
   } catch (cause) {
     const [reason] = asError(cause).message.split('\n')
-    const isAbsent = reason?.includes(`'${DUCKDB.name}'`) === true
-    const state = isAbsent ? 'is not installed' : `does not load (${reason})`
+    const state = isAbsent(cause) ? 'is not installed' : `does not load (${reason})`
     throw new OperatingError(
       'absent',
       `SQL needs DuckDB, which ${state}: run ` +

@@ -6,7 +6,7 @@ import type { BrokerPorts } from '../../../../broker/options.ts'
 import { CONSISTENCY_LEVEL } from '../../../../cluster/decide/features.ts'
 import type { Dialer, Failure, Limits } from '../../../../kafka-connection/dialer.ts'
 import { authenticate, type Refusal } from '../../../../kafka-connection/sasl.ts'
-import type { Address } from '../../../../ports/network.ts'
+import { ConnectError, type Address } from '../../../../ports/network.ts'
 import type { Login } from '../../../../security/sasl/client.ts'
 
 const LIMITS: Limits = {
@@ -54,7 +54,7 @@ function refusalText(refusal: Refusal, { mechanism }: Login): string {
 function textOf(failure: Failure, login: Login | undefined): string {
   switch (failure.kind) {
     case 'unreachable':
-      return failure.cause.message.replace(/^Cannot connect to \S+ /, '')
+      return failure.cause instanceof ConnectError ? failure.cause.reason : failure.cause.message
     case 'silent':
       return 'it does not respond'
     case 'disconnected': {
