@@ -10,6 +10,7 @@ import {
   operatorProblems,
   replicationProblems,
 } from './tidy/layers.ts'
+import { messageProblems } from './tidy/messages.ts'
 import { serviceProblems } from './tidy/services.ts'
 import {
   headerProblems,
@@ -84,6 +85,10 @@ describe('the tree', () => {
     expect(pageProblems(parsed)).toEqual([])
     const text = 'store.list(options); to.list({ prefix }); x = { list: (one) => store.list(one) }'
     expect(pageProblems(planted('edge/a.ts', text))).toHaveLength(2)
+  })
+
+  test('decides by the text of a message only at the boundaries', () => {
+    expect(messageProblems(parsed)).toEqual([])
   })
 
   test('holds no banned words', () => {
@@ -215,6 +220,35 @@ describe('globalProblems()', () => {
   test('accepts the same words as properties, comments and names of the file itself', () => {
     expect(problem('src/log/a.ts', 'x.process; y = { process: 1 } // setTimeout')).toBe('')
     expect(problem('src/log/a.ts', 'function f(process: Step) { return process.id }')).toBe('')
+  })
+})
+
+describe('messageProblems()', () => {
+  const problems = (text: string, allowed: string[] = []): string[] =>
+    messageProblems(planted('src/log/a.ts', text), { 'src/log/a.ts': allowed })
+
+  test.each([
+    "error.message.includes('old')",
+    "String(error).startsWith('Cannot')",
+    '/old/.test(asError(error).message)',
+    "response.errorMessage === 'old'",
+    'message !== REFUSAL.message',
+    "const why = error.message.replace(/^a/, ''); if (why === 'old') stop()",
+    'const text = `${code} ${cause.message}`; words.some((word) => text.includes(word))',
+    'switch (problem.detail) {}',
+  ])('refuses %s', (text) => {
+    expect(problems(`function f() { ${text} }`)).toEqual([expect.stringContaining('a.ts:1')])
+  })
+
+  test('accepts codes, rewording, and the comparison of two messages', () => {
+    const text = "a.code === OLD; a.message.replace(/a/, ''); a.message === last; message === ''"
+    expect(problems(text)).toEqual([])
+  })
+
+  test('accepts a match only in the listed function, which must have one', () => {
+    const text = "const isOld = (message) => message.includes('old')\nconst isNew = () => true"
+    expect(problems(text, ['isOld'])).toEqual([])
+    expect(problems(text, ['isNew'])).toHaveLength(2)
   })
 })
 
