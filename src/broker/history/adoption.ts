@@ -9,6 +9,7 @@
 import { concatBytes, equalBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { partitionKey } from '../../base/partition-key.ts'
 import { MiB, offset } from '../../base/units.ts'
 import { storesAhead, type Adopted } from '../../cluster/decide/history.ts'
 import { mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
@@ -32,7 +33,6 @@ import type { PartitionTier } from '../../tier/partition-tier.ts'
 import { PageCache } from '../../tier/read/page-cache.ts'
 import type { ArchiveView } from '../append/diskless-port.ts'
 import type { Shared } from '../assembly/declaration.ts'
-import { keyOf } from '../../services/restore/broker/moments/context.ts'
 import { COMPARE_WITH_BUCKET, type Comparison } from './adoption-method.ts'
 import { noteAhead } from './history.ts'
 
@@ -79,7 +79,7 @@ async function plan(
   const found = new Map(
     responses
       .flatMap((one) => one?.partitions ?? [])
-      .map((one) => [keyOf(one.topicId, one.index), one]),
+      .map((one) => [partitionKey(one.topicId, one.index), one]),
   )
   const first = tiering?.tier.stores.find(({ name }) => ahead.includes(name))
   const snapshot = first && (await newestSnapshot(first.store, ports.crypto, () => undefined))
@@ -93,7 +93,7 @@ async function plan(
   }))
   for (const { id: topicId, name, partitions } of archivedTopics(broker)) {
     for (const index of partitions.keys()) {
-      const one = found.get(keyOf(topicId, index))
+      const one = found.get(partitionKey(topicId, index))
       const { isConflict, text } = one ?? {
         isConflict: true,
         text: 'has no leader that can read the bucket',

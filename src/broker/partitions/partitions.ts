@@ -11,14 +11,9 @@ import { forkEpochOf, regrowthOf, storesAhead } from '../../cluster/decide/histo
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
-import {
-  Owner,
-  isCopy,
-  rewindsOf,
-  roleOf,
-  topicsAmong,
-  unsettledFrom,
-} from '../../cluster/links/state.ts'
+import { topicsAmong } from '../../cluster/json-values.ts'
+import { Owner, isCopy, roleOf, unsettledFrom } from '../../cluster/links/state.ts'
+import { rewindsOf, rewoundTopics } from '../../cluster/rewinds.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
@@ -468,7 +463,7 @@ export class Partitions {
   apply(delta: ImageDelta): void {
     for (const topic of delta.removedTopics)
       this.#deps.supervisor.watch('remove topic', this.#removeTopic(topic))
-    for (const id of topicsAmong(delta.scopedConfigs, Owner.rewinds)) this.#rewind(id, delta)
+    for (const id of rewoundTopics(delta.scopedConfigs)) this.#rewind(id, delta)
     const isGateMoved =
       archivesCompacted(delta.before) !== archivesCompacted(delta.image) ||
       regrowthOf(delta.before).size !== regrowthOf(delta.image).size ||

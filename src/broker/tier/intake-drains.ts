@@ -6,7 +6,7 @@
 // membership.ts assigns the work.
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
-import { presentId } from '../../cluster/links/successors.ts'
+import { presentId } from '../../cluster/successors.ts'
 import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { Rounds } from '../../log/retention/rounds.ts'

@@ -3,7 +3,7 @@
 import { OperatingError } from '../../base/errors.ts'
 import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
-import { rewindsOf } from '../../cluster/links/state.ts'
+import { rewindsOf } from '../../cluster/rewinds.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep, within } from '../../flow/backoff.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'

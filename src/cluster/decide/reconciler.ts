@@ -8,7 +8,7 @@
 import type { ControllerPolicy, Decision } from '../decision.ts'
 import { chunked, imageWith } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import { valueRecord } from '../links/state.ts'
+import { valueRecord } from '../json-values.ts'
 import { isEligible, Placer } from '../placement/placer.ts'
 import type { MetadataRecord } from '../records.ts'
 import { sameIds } from '../records.ts'

@@ -11,11 +11,13 @@ import { OK, atomic, imageWith, nextStamp, retiredStampRecords } from '../decisi
 import type { ConfigEntry, ControllerPolicy, Decision, Outcome } from '../decision.ts'
 import { deepEqual } from '../image-delta.ts'
 import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../image.ts'
+import { valueRecord } from '../json-values.ts'
 import type { MetadataRecord } from '../records.ts'
+import { rewindsOf } from '../rewinds.ts'
 import { LINKS_TOPIC, REGISTRY_SETTING } from '../topic-name.ts'
 import { rollbackRecords } from './rollback.ts'
-import { Owner, PRODUCER_ID_FLOOR, linksOf, rewindsOf, roleOf, secretOf } from './state.ts'
-import { valueRecord, type Link, type Role } from './state.ts'
+import { Owner, PRODUCER_ID_FLOOR, linksOf, roleOf, secretOf } from './state.ts'
+import type { Link, Role } from './state.ts'
 import { withWriters } from './writers.ts'
 
 /** A change of one topic. If it fails, the other topics still change. */

@@ -7,7 +7,8 @@
 import { ZERO_UUID } from '../../wire/schema.ts'
 import { HISTORY_LEVEL, hasLevel } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'
-import { isCopy, rewindsOf, roleOf, type Role } from './state.ts'
+import { rewindsOf } from '../rewinds.ts'
+import { isCopy, roleOf, type Role } from './state.ts'
 
 /** Whether every broker knows retry ids, and copies the keys of HTTP transactions. */
 export const followsRetries = (image: ClusterImage): boolean =>

@@ -4,8 +4,9 @@
 import { nextStamp } from '../decision.ts'
 import { icebergMark, icebergRollback } from '../iceberg-rules.ts'
 import { PROPERTY_OWNER, type ClusterImage, type TopicImage } from '../image.ts'
+import { valueRecord } from '../json-values.ts'
 import type { MetadataRecord } from '../records.ts'
-import { valueRecord, type Parting } from './state.ts'
+import type { Parting } from './state.ts'
 
 /** Returns the record that adds `rewinds` to the pending rollback, if the topic has tables. */
 export function rollbackRecords(

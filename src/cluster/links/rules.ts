@@ -6,12 +6,14 @@ import type { TopicInfo } from '../../ports/upstream.ts'
 import { errorOutcome, type Outcome } from '../decision.ts'
 import { deepEqual } from '../image-delta.ts'
 import type { ClusterImage, ConfigMap, TopicImage } from '../image.ts'
+import { valueRecord } from '../json-values.ts'
 import type { MetadataRecord } from '../records.ts'
+import { rewindsOf } from '../rewinds.ts'
 import { REGISTRY_SETTING } from '../topic-name.ts'
-import { formerIds } from './successors.ts'
+import { formerIds } from '../successors.ts'
 import { followsRetries, retryIdOf } from './retries.ts'
-import { Owner, isCopy, linksOf, ownGroupSettings, rewindsOf, roleOf } from './state.ts'
-import { valueRecord, writeRefusal } from './state.ts'
+import { Owner, isCopy, linksOf, ownGroupSettings, roleOf } from './state.ts'
+import { writeRefusal } from './state.ts'
 
 /** The settings that every mirror takes from its source. */
 export const FIXED: readonly string[] = [

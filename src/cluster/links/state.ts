@@ -1,5 +1,5 @@
-// The metadata of links between clusters (src/services/links). Like scopes, it is stored as JSON in
-// the settings of broker ids that no client can name. A topic that a link has touched has a role:
+// The metadata of links between clusters (src/services/links). It is stored as JSON (json-values.ts).
+// A topic that a link has touched has a role:
 //
 //   in the target:  mirror ──failover, promote──▶ frozen ──▶ writable
 //   in the source:  none, writable ◀──promote, resume──▶ fenced
@@ -15,9 +15,10 @@ import type {
 } from '../../services/links/ports/links.ts'
 import type { Era } from '../../services/schemas/ports/origins.ts'
 import type { Proof } from '../../services/links/ports/source.ts'
-import type { Rewind } from '../../log/truncation/rewind.ts'
 import type { ClusterImage, ConfigMap } from '../image.ts'
+import { valueRecord, valuesOf } from '../json-values.ts'
 import type { MetadataRecord } from '../records.ts'
+import { REWINDS } from '../rewinds.ts'
 
 /** A link, in its target. */
 export interface Link {
@@ -144,7 +145,7 @@ export interface Role {
 export const Owner = {
   links: 'links/all',
   role: 'links/role/',
-  rewinds: 'links/rewinds/',
+  rewinds: REWINDS,
   group: 'links/group/',
 } as const
 
@@ -153,18 +154,6 @@ export const PRODUCER_ID_FLOOR = 'producer-id-floor'
 
 /** The name of the secret with a link's credentials. Secrets never reach a bucket. */
 export const secretOf = (link: string): string => `link/${link}`
-
-const parsed = new WeakMap<ConfigMap, ReadonlyMap<string, unknown>>()
-
-function valuesOf<T>(image: ClusterImage, owner: string): ReadonlyMap<string, T> {
-  const configs = image.brokerConfigs(owner)
-  let values = parsed.get(configs)
-  if (values === undefined) {
-    values = new Map(Array.from(configs, ([name, text]) => [name, JSON.parse(text) as unknown]))
-    parsed.set(configs, values)
-  }
-  return values as ReadonlyMap<string, T>
-}
 
 /** All links by name. */
 export const linksOf = (image: ClusterImage): ReadonlyMap<string, Link> =>
@@ -177,14 +166,6 @@ export const roleOf = (image: ClusterImage, topicId: string): Role | undefined =
 /** The settings of a group that a user has chosen in a link's target. No link changes them. */
 export const ownGroupSettings = (image: ClusterImage, group: string): ConfigMap =>
   image.brokerConfigs(Owner.group + group)
-
-/** The rewinds of a partition, oldest first. */
-export const rewindsOf = (image: ClusterImage, topicId: string, index: number): readonly Rewind[] =>
-  valuesOf<Rewind[]>(image, Owner.rewinds + topicId).get(String(index)) ?? []
-
-/** Names the records of a topic's first partition. A rewind or a new topic changes the name. */
-export const historyOf = (image: ClusterImage, topicId = ''): string =>
-  `${topicId}/${rewindsOf(image, topicId, 0).length}`
 
 /** The offset from which other clusters need a table's tombstones. Infinity unless it is shared. */
 export const unsettledFrom = (image: ClusterImage, topicId: string, index: number): number =>
@@ -219,19 +200,6 @@ export function writeRefusal(image: ClusterImage, topicId: string): string | nul
     ? `The link ${role.link} has moved this topic to another cluster: write there`
     : `The topic is a read-only mirror of the link ${role.link}: write to its source`
 }
-
-/** The ids of the topics whose owner with this prefix is among `owners`. */
-export const topicsAmong = (owners: readonly string[], prefix: string): string[] =>
-  owners.flatMap((owner) => (owner.startsWith(prefix) ? owner.substring(prefix.length) : []))
-
-/** Stores `value`, or removes it if it is null. */
-export const valueRecord = (ownerId: string, name: string, value: unknown): MetadataRecord => ({
-  kind: 'config',
-  owner: 'broker',
-  ownerId,
-  name,
-  value: value === null ? null : JSON.stringify(value),
-})
 
 /** Removes the role and the rewinds of a deleted topic. */
 export const linkRemovalRecords = (image: ClusterImage, topicId: string): MetadataRecord[] =>

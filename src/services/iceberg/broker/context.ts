@@ -1,7 +1,7 @@
 // The parts of a broker that its Iceberg service uses.
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
-import { Owner, topicsAmong } from '../../../cluster/links/state.ts'
+import { rewoundTopics } from '../../../cluster/rewinds.ts'
 import type { LinkParts } from '../../links/declaration.ts'
 import type { Schemas } from '../../schemas/ports/schemas.ts'
 
@@ -14,6 +14,6 @@ export interface IcebergDeps extends Shared, LinkParts {
 export function changedTopics({ member }: IcebergDeps, delta: ImageDelta | null): string[] {
   if (delta === null) return Array.from(member.image().allTopics(), ({ id }) => id)
   const firsts = delta.partitions.flatMap(({ topicId, index }) => (index === 0 ? topicId : []))
-  const rewound = topicsAmong(delta.scopedConfigs, Owner.rewinds)
+  const rewound = rewoundTopics(delta.scopedConfigs)
   return [...delta.topicConfigs, ...firsts, ...rewound, ...delta.removedTopics.map(({ id }) => id)]
 }

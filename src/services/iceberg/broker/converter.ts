@@ -1,8 +1,8 @@
 // Has a worker thread convert reads, and fetches the schemas that it asks for. While the registry
 // is unreachable the conversion fails and is repeated, so an outage causes no dead letters. The
 // fetched schemas hold for one revision of the registry.
-import { historyOf } from '../../../cluster/links/state.ts'
 import { originsOf } from '../../../cluster/links/writers.ts'
+import { historyOf } from '../../../cluster/rewinds.ts'
 import { SCHEMAS_TOPIC, isRegistryTopic } from '../../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { SchemaKey } from '../../schemas/core/codec/framing.ts'

@@ -3,8 +3,8 @@
 //
 // Compaction waits for a link, as it does for the archive. Otherwise the mirrors would never have a
 // moment as it was. The hold begins before the moment, and steward/tracker.ts notices its end.
+import { partitionKey } from '../../../base/partition-key.ts'
 import { capture, type Capture } from '../../restore/broker/moments/capture.ts'
-import { keyOf } from '../../restore/broker/moments/context.ts'
 import { participate, type Participants } from '../../restore/broker/moments/participant.ts'
 import { demand } from '../../../broker/admin/actor.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
@@ -119,7 +119,7 @@ export class Origin {
           stable = 0,
           end = 0,
           epoch,
-        } = captured.reports.get(keyOf(id, index)) ?? {}
+        } = captured.reports.get(partitionKey(id, index)) ?? {}
         const { leader, leaderEpoch } = partitions.get(index) ?? {}
         return epoch === leaderEpoch && active.get(leader) ? [{ start, stable, end }] : []
       })

@@ -4,10 +4,10 @@
 // A moment has the ends of that topic. The source holds its commits meanwhile, so a receipt's
 // commit marker lies below these ends if and only if the moment has its transaction.
 import { hex } from '../../../base/bytes.ts'
+import { partitionKey } from '../../../base/partition-key.ts'
 import { KiB, MiB } from '../../../base/units.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { Capture } from '../../restore/broker/moments/capture.ts'
-import { keyOf } from '../../restore/broker/moments/context.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { followsRetries } from '../../../cluster/links/retries.ts'
 import { HTTP_TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
@@ -63,7 +63,7 @@ export function receiptEnds(image: ClusterImage, { reports }: Capture): Moment['
   const topic = image.topicByName(HTTP_TRANSACTIONS_TOPIC)
   if (topic === undefined) return { topicId: '', ends: [] }
   const ends = Array.from({ length: topic.partitions.size }, (_, index) => {
-    const report = reports.get(keyOf(topic.id, index))
+    const report = reports.get(partitionKey(topic.id, index))
     return report && report.epoch === topic.partitions.get(index)?.leaderEpoch ? report.end : -1
   })
   return followsRetries(image) && !ends.includes(-1) ? { topicId: topic.id, ends } : undefined

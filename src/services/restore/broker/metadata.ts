@@ -1,4 +1,5 @@
 // Writes the metadata of a snapshot as that of a single broker in the cluster's new life.
+import { partitionKey } from '../../../base/partition-key.ts'
 import {
   SECURITY_FEATURE,
   HISTORY_LEVEL,
@@ -8,15 +9,16 @@ import {
 } from '../../../cluster/decide/features.ts'
 import { FOUNDERS, REGROWTH, regrowthOf } from '../../../cluster/decide/history.ts'
 import { icebergMark } from '../../../cluster/iceberg-rules.ts'
+import { valueRecord } from '../../../cluster/json-values.ts'
 import { inheritedRetryId } from '../../../cluster/links/retries.ts'
-import { Owner, isCopy, linksOf, roleOf, valueRecord } from '../../../cluster/links/state.ts'
+import { Owner, isCopy, linksOf, roleOf } from '../../../cluster/links/state.ts'
 import { continued, originsOf } from '../../../cluster/links/writers.ts'
 import { POLICY_PROPERTY } from '../../../cluster/security/policies.ts'
 import { revokedSubjects } from '../../../cluster/security/revoked.ts'
 import { NO_ROLE } from '../../links/core/plan.ts'
 import { afterRestore } from '../../links/core/status.ts'
 import { icebergPrefix } from '../../../tier/keys.ts'
-import { SUCCESSOR_PROPERTY } from '../../../cluster/links/successors.ts'
+import { SUCCESSOR_PROPERTY } from '../../../cluster/successors.ts'
 import { isFirstEpochProperty } from '../../../cluster/decide/first-epochs.ts'
 import { RETRY_OFFSET } from '../../../cluster/decide/internal-topics.ts'
 import { restoredModeRecords } from '../../../cluster/decide/storage-mode.ts'
@@ -38,7 +40,6 @@ import { MAIN_STORE } from '../../../config/broker-values.ts'
 import { listItems } from '../../../config/setting.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { RestoredPartition } from '../core/partition.ts'
-import { keyOf } from './moments/context.ts'
 
 /** Skips producer ids that may have been allocated after the snapshot. */
 const PRODUCER_IDS_SKIPPED = 1_000_000
@@ -56,7 +57,7 @@ const REPLICA_COUNTS: ReadonlySet<string> = new Set([
 /** Whether a topic keeps its id. The registry needs its gap, or it would issue lost ids again. */
 export const isKept = (topic: TopicImage, found: ReadonlyMap<string, unknown>): boolean =>
   isRegistryTopic(topic) ||
-  [...topic.partitions.keys()].some((index) => found.has(keyOf(topic.id, index)))
+  [...topic.partitions.keys()].some((index) => found.has(partitionKey(topic.id, index)))
 
 /** Writes the metadata with this node as leader. Topics regain up to `founders` replicas. */
 export async function writeMetadata(
@@ -109,7 +110,7 @@ export async function writeMetadata(
     if (ids.has(id) || role === undefined) continue
     const ends = Array.from(
       { length: partitions.size },
-      (_, at) => found.get(keyOf(id, at))?.archivedEnd ?? 0,
+      (_, at) => found.get(partitionKey(id, at))?.archivedEnd ?? 0,
     )
     const eras = continued(originsOf(image, name).eras, ends, image.clusterId)
     const kept = {
@@ -224,12 +225,12 @@ function restoredRecord(
       // Other properties, such as the bucket's life, belong to the old cluster.
       if (record.ownerId === PROPERTY_OWNER && !isFirstEpochProperty(record.name)) {
         // A topic that keeps its id keeps its Iceberg table.
-        const hasArchive = found.has(keyOf(record.name.slice(-36), 0))
+        const hasArchive = found.has(partitionKey(record.name.slice(-36), 0))
         return hasArchive && record.name.startsWith(icebergMark('')) ? record : null
       }
       if (record.name === RETRY_OFFSET) {
         // The offsets of the gap would count as jobs that were sent back.
-        const { archivedEnd = 0 } = found.get(keyOf(record.ownerId, 0)) ?? {}
+        const { archivedEnd = 0 } = found.get(partitionKey(record.ownerId, 0)) ?? {}
         const value = String(Math.min(Number(record.value), archivedEnd))
         return { ...record, ownerId: idOf(record.ownerId), value }
       }
@@ -240,7 +241,7 @@ function restoredRecord(
         topicId: idOf(record.topicId),
         leader: nodeId,
         leaderEpoch:
-          found.get(keyOf(record.topicId, record.index))?.epoch ?? record.leaderEpoch + 1,
+          found.get(partitionKey(record.topicId, record.index))?.epoch ?? record.leaderEpoch + 1,
         leaderBrokerEpoch: -1,
         ...settledOn([nodeId], { write: 1, seal: 1 }),
       }

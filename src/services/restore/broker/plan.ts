@@ -4,9 +4,10 @@
 //
 // The decisions are plain data. A restore changes the archives on which they rest, so one that was
 // interrupted must not decide again. It takes them from its journal.
+import { partitionKey } from '../../../base/partition-key.ts'
 import { ERA_PROPERTY } from '../../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
-import { rewindsOf } from '../../../cluster/links/state.ts'
+import { rewindsOf } from '../../../cluster/rewinds.ts'
 import {
   LEDGER_TOPIC,
   RESTORES_PROPERTY,
@@ -27,7 +28,7 @@ import { isCut, lacking } from '../core/cut.ts'
 import type { Extent, ExtentOf, Position, Positions } from '../core/cut.ts'
 import type { TimeBound } from '../../../tier/rewind/end-rule.ts'
 import { listMoments, readMoment } from '../core/moments.ts'
-import { presentId } from '../../../cluster/links/successors.ts'
+import { presentId } from '../../../cluster/successors.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../core/moments.ts'
 import type { Cutting } from '../../../tier/rewind/shorten.ts'
 import { Tails, type Known } from '../../diskless/core/tails.ts'
@@ -35,7 +36,6 @@ import { INTAKE_PREFIX, parseIntakeKey } from '../../../tier/intake/intake-keys.
 import { headKey, type ArchiveIdentity } from '../../../tier/keys.ts'
 import { readHead } from '../../../tier/manifest/head.ts'
 import { archiveBase, archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
-import { keyOf } from './moments/context.ts'
 
 /** The operator's choices. */
 export interface RestoreOptions {
@@ -119,7 +119,7 @@ const extentsIn =
   (topicId, index) =>
     image.topicById(topicId) === undefined
       ? null
-      : (extents[keyOf(topicId, index)] ?? { end: 0, lineage: [] })
+      : (extents[partitionKey(topicId, index)] ?? { end: 0, lineage: [] })
 
 /** Reads as many moments as the decisions need. `manifests` are those of `readArchives`. */
 export async function decide(
@@ -199,7 +199,7 @@ export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
     extentOf: extentsIn(image, extents),
     voidFrom: (manifest) => voidIn(image, manifest),
     newestOf: at.newest,
-    pastOf: ({ topicId, partition }) => decisions.pasts?.[keyOf(topicId, partition)],
+    pastOf: ({ topicId, partition }) => decisions.pasts?.[partitionKey(topicId, partition)],
     cuttingOf(identity) {
       if (staysAsLast(image.topicById(identity.topicId))) return null
       const position = at.cut(identity)
@@ -212,7 +212,9 @@ export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
     },
     knownEnd({ topicId, partition }) {
       const end = byName.get(image.topicById(topicId)?.name ?? '')?.[partition]?.end ?? 0
-      return keyOf(topicId, partition) in extents ? end : end + unrecorded * 2 * GAP_OFFSETS_MIN
+      return partitionKey(topicId, partition) in extents
+        ? end
+        : end + unrecorded * 2 * GAP_OFFSETS_MIN
     },
   }
 }
@@ -226,7 +228,8 @@ export async function readArchives(
   if (sources.image.property(ERA_PROPERTY) === undefined) return { manifests, tails }
   // A running cluster may have archived records meanwhile, and deleted their order objects.
   manifests = await readManifests(sources)
-  for (const one of await tails.preview()) manifests.set(keyOf(one.topicId, one.partition), one)
+  for (const one of await tails.preview())
+    manifests.set(partitionKey(one.topicId, one.partition), one)
   return { manifests, tails }
 }
 
@@ -253,7 +256,7 @@ async function readTails(
     restores: Number(image.property(RESTORES_PROPERTY) ?? 0),
     describe({ topicId, partition }) {
       const topic = image.topicById(topicId)
-      const archive = archiveOf(keyOf(topicId, partition))
+      const archive = archiveOf(partitionKey(topicId, partition))
       if (archive === null || topic?.partitions.has(partition) !== true) return null
       return { ...archive, topicName: topic.name, rewinds: rewindsOf(image, topicId, partition) }
     },
@@ -276,7 +279,7 @@ async function readManifests({
     const found = await store.get(key)
     if (found === null) return
     const manifest = readHead(crypto, key, identity, found.bytes)
-    manifests.set(keyOf(identity.topicId, identity.partition), manifest)
+    manifests.set(partitionKey(identity.topicId, identity.partition), manifest)
   })
   return manifests
 }
@@ -383,7 +386,7 @@ function groupRecords(
     if (record?.kind !== 'offset' || known.has(stored.key.join())) continue
     const { committed, topic, partition } = record
     if (committed === null) continue
-    const manifest = manifests.get(keyOf(idOf(topic), partition))
+    const manifest = manifests.get(partitionKey(idOf(topic), partition))
     const first = manifest ? Math.max(manifest.logStart, archiveBase(manifest)) : 0
     const start = { ...committed, offset: first, leaderEpoch: -1, metadata: '' }
     records.push(encodeRecord({ ...record, committed: start }))

@@ -1,5 +1,6 @@
 // Tells the operator what a restore leaves out, and which topics it cannot return whole. All
 // functions are pure, so a dry run says the same as the restore.
+import { partitionKey } from '../../../base/partition-key.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
 import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
@@ -7,10 +8,9 @@ import { isCopy, roleOf } from '../../../cluster/links/state.ts'
 import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../../cluster/topic-name.ts'
 import { decodeRecord } from '../../groups/core/records.ts'
 import { fromArchived } from '../../queues/core/state/archive.ts'
-import { presentId } from '../../../cluster/links/successors.ts'
+import { presentId } from '../../../cluster/successors.ts'
 import type { PartitionOutcome } from '../core/partition.ts'
 import { holds, lacking, type TopicPositions } from '../core/cut.ts'
-import { keyOf } from './moments/context.ts'
 import { staysAsLast, type RestorePlan } from './plan.ts'
 
 /** The archived records of one partition that lie beyond the cut. */
@@ -39,7 +39,7 @@ export const leftOutOf = ({ image, found }: Outcome): LeftOut[] =>
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(({ id, name, partitions }) =>
       Array.from({ length: partitions.size }, (_, partition) => {
-        const { archivedEnd = 0, leftOut = 0 } = found.get(keyOf(id, partition)) ?? {}
+        const { archivedEnd = 0, leftOut = 0 } = found.get(partitionKey(id, partition)) ?? {}
         return { topic: name, partition, from: archivedEnd, records: leftOut }
       }),
     )
@@ -74,7 +74,7 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     userTopics(image)
       .filter(({ id: topicId, partitions }) =>
         [...partitions.keys()].some((partition) => {
-          const one = found.get(keyOf(topicId, partition))
+          const one = found.get(partitionKey(topicId, partition))
           const seen =
             one?.isTransactional ?? plan.cuttingOf({ topicId, partition })?.isTransactional
           return test(one, seen === true)
@@ -165,7 +165,7 @@ function unorderedRanges({ image, plan }: Outcome): string[] {
 const untimedRanges = ({ image, found }: Outcome): string[] =>
   userTopics(image).flatMap(({ id, name, partitions }) =>
     [...partitions.keys()].flatMap((index) => {
-      const { archivedEnd: from = 0, untimedEnd: to = 0 } = found.get(keyOf(id, index)) ?? {}
+      const { archivedEnd: from = 0, untimedEnd: to = 0 } = found.get(partitionKey(id, index)) ?? {}
       return from < to ? `${name}-${index} ${from} to ${to - 1}` : []
     }),
   )
@@ -181,7 +181,9 @@ function shortTopics({ plan: { before, after, extentOf }, found }: Outcome): str
   const unproven = (after?.topics ?? []).filter(({ id, positions }) =>
     positions.some((position, index) => {
       const extent = position.isCopied ? extentOf(id, index) : null
-      return extent !== null && !holds(extent, position) && !found.get(keyOf(id, index))?.leftOut
+      return (
+        extent !== null && !holds(extent, position) && !found.get(partitionKey(id, index))?.leftOut
+      )
     }),
   )
   return [...(before ? lacking(before, extentOf) : []), ...unproven].map(({ name }) => name)
@@ -194,7 +196,9 @@ export const isBeforeAll = (outcome: Outcome): boolean =>
   userTopics(outcome.image).every(
     (topic) =>
       staysAsLast(topic) ||
-      [...topic.partitions.keys()].every((at) => !outcome.found.get(keyOf(topic.id, at))?.records),
+      [...topic.partitions.keys()].every(
+        (at) => !outcome.found.get(partitionKey(topic.id, at))?.records,
+      ),
   )
 
 function withoutCut({ options, newest }: RestorePlan): string {
@@ -209,7 +213,8 @@ function withoutCut({ options, newest }: RestorePlan): string {
 
 /** The topics that no longer have the records which a group, a queue or a time needs. */
 function trimmedTopics({ image, plan, found }: Outcome): string[] {
-  const startOf = (id: string, index: number): number => found.get(keyOf(id, index))?.logStart ?? 0
+  const startOf = (id: string, index: number): number =>
+    found.get(partitionKey(id, index))?.logStart ?? 0
   const topics = plan.cut?.topics ?? []
   const hasLost = ({ id, positions }: TopicPositions): boolean =>
     positions.some(({ start, end }, index) => start < Math.min(startOf(id, index), end))

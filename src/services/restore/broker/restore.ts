@@ -12,6 +12,7 @@
 // and partitions that are done, and writes metadata and offsets anew.
 import { must } from '../../../base/assert.ts'
 import { OperatingError } from '../../../base/errors.ts'
+import { partitionKey } from '../../../base/partition-key.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
 import { NO_CONFIGS, PROPERTY_OWNER } from '../../../cluster/image.ts'
@@ -66,7 +67,6 @@ import type { Tails } from '../../diskless/core/tails.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { PageCache } from '../../../tier/read/page-cache.ts'
 import type { ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
-import { keyOf } from './moments/context.ts'
 import type { DiskEncryption } from '../../../broker/security/disk-encryption.ts'
 import { saveLife } from '../../../broker/tier/bucket-claims.ts'
 import { RestoreJournal } from './journal.ts'
@@ -335,7 +335,8 @@ async function report(
   const { options } = decisions
   const outcome = { image, plan, found }
   for (const message of warningsOf(outcome)) warn(message)
-  const hasRecords = (id: string, index: number) => Boolean(found.get(keyOf(id, index))?.records)
+  const hasRecords = (id: string, index: number) =>
+    Boolean(found.get(partitionKey(id, index))?.records)
   for (const message of await schemaAdvice(given, image, { ...options, hasRecords })) warn(message)
   if (image.topicByName(QUEUE_STATE_TOPIC) !== undefined) warn(SHARE_ADVICE)
   const users = notedUsers(image.security)
@@ -394,7 +395,7 @@ async function writeDirectory(
   }
   let found = new Map<string, RestoredPartition>()
   let rollbacks: MetadataRecord[] = []
-  const endOf = (id: string, index: number) => found.get(keyOf(id, index))
+  const endOf = (id: string, index: number) => found.get(partitionKey(id, index))
   await restoreObjects({
     store,
     async tails() {
@@ -438,9 +439,9 @@ async function writeDirectory(
     const topics: RestoredTopics = {
       idOf,
       rangeOf: (id, index) =>
-        found.get(keyOf(id, index)) ?? {
+        found.get(partitionKey(id, index)) ?? {
           archivedEnd: 0,
-          nextOffset: starts.get(keyOf(id, index)) ?? 0,
+          nextOffset: starts.get(partitionKey(id, index)) ?? 0,
         },
     }
     const groups = plan.groups
@@ -483,7 +484,7 @@ async function startEmptyTopics(
     const { index } = partition
     const reached = plan.knownEnd({ topicId: old.id, partition: index })
     const gaps = { epoch: leaderEpoch(partition.leaderEpoch), reached }
-    starts.set(keyOf(topicId, index), await beginEmpty(ports, { topicId, index }, gaps))
+    starts.set(partitionKey(topicId, index), await beginEmpty(ports, { topicId, index }, gaps))
   })
   return starts
 }
@@ -577,16 +578,17 @@ async function restorePartitions(
   await forEachConcurrent(wanted, RESTORE_CONCURRENCY, async (entry) => {
     const writer = writerOf(entry)
     const restored = await advised(writer, restorePartition(ports, writer))
-    if (restored !== null) found.set(keyOf(entry.topic.id, entry.partition.index), restored)
+    if (restored !== null) found.set(partitionKey(entry.topic.id, entry.partition.index), restored)
   })
   // A topic that keeps its id also needs its unarchived partitions initialised.
   const kept = new Set(keptTopics(image, found).map(({ id }) => id))
   const missing = wanted.filter(
-    ({ topic, partition }) => kept.has(topic.id) && !found.has(keyOf(topic.id, partition.index)),
+    ({ topic, partition }) =>
+      kept.has(topic.id) && !found.has(partitionKey(topic.id, partition.index)),
   )
   await forEachConcurrent(missing, RESTORE_CONCURRENCY, async (entry) => {
     found.set(
-      keyOf(entry.topic.id, entry.partition.index),
+      partitionKey(entry.topic.id, entry.partition.index),
       await beginPartition(ports, writerOf(entry)),
     )
   })

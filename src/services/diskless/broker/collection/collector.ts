@@ -2,6 +2,7 @@
 // controller asks the leaders for the floor, has each store swept below it (sweeper.ts), and starts
 // the next era.
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
+import { partitionKey } from '../../../../base/partition-key.ts'
 import {
   ERA_PROPERTY,
   eraIn,
@@ -19,7 +20,6 @@ import type { Cancel } from '../../../../ports/clock.ts'
 import { floorOf, oldestNeeded, type Floor } from '../../core/eras.ts'
 import type { Doubt } from '../../core/proof.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { keyOf } from '../../../restore/broker/moments/context.ts'
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import type { Forks } from '../forks.ts'
 import { REPORT_NEEDS, type PartitionNeed } from '../methods.ts'
@@ -141,7 +141,7 @@ export class Collector {
     const needs = await this.#gather(image)
     const all = [...partitionsIn(image)]
     const needOf = ({ topic, index }: Held): PartitionNeed | undefined =>
-      needs.get(keyOf(topic.id, index))
+      needs.get(partitionKey(topic.id, index))
     const floor = floorOf(eraIn(image), all, needOf)
     if (!(await this.#announce(floor.era))) return
     const round = { image, needs, floor: floor.era, isComplete: all.every(needOf) }
@@ -180,7 +180,7 @@ export class Collector {
     const responses = await Promise.all(calls)
     const all = responses.flatMap((response) => response?.needs ?? [])
     all.sort((a, b) => a.leaderEpoch - b.leaderEpoch)
-    return new Map(all.map((need) => [keyOf(need.topicId, need.index), need]))
+    return new Map(all.map((need) => [partitionKey(need.topicId, need.index), need]))
   }
 
   /** Records the floor before its packs go (revival.ts). Returns whether that has succeeded. */

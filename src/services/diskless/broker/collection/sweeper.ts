@@ -5,8 +5,9 @@
 // long, so a mirror that lags can still be restored.
 import { assert } from '../../../../base/assert.ts'
 import * as mode from '../../../../cluster/decide/storage-mode.ts'
+import { partitionKey } from '../../../../base/partition-key.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
-import { rewindsOf } from '../../../../cluster/links/state.ts'
+import { rewindsOf } from '../../../../cluster/rewinds.ts'
 import type { Counter } from '../../../../ports/telemetry.ts'
 import { earlierSpan, listEras, spanOf, spansBetween } from '../../core/era-listing.ts'
 import type { EraObject, Scope } from '../../core/era-listing.ts'
@@ -16,7 +17,6 @@ import { Coverage, fateOf, isDoubted, type Doubt, type Fate } from '../../core/p
 import { PROBE_PREFIX } from '../../../../tier/keys.ts'
 import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
-import { keyOf } from '../../../restore/broker/moments/context.ts'
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import { recordDoubt } from '../forks.ts'
 import type { PartitionNeed } from '../methods.ts'
@@ -214,7 +214,7 @@ export class Sweeper {
     // Another history has topics and epochs that this one never had.
     if (image.topicById(topicId) === undefined)
       return !isInDoubt || mode.deletedTopicsIn(image).includes(topicId) ? 'done' : 'foreign'
-    const need = needs.get(keyOf(topicId, partition))
+    const need = needs.get(partitionKey(topicId, partition))
     if (need === undefined || need.leaderEpoch < piece.epoch)
       return isInDoubt ? 'foreign' : 'pending'
     const { doneEnd = Infinity } = need.stores.find(({ name }) => name === this.bucket.name) ?? {}

@@ -6,11 +6,12 @@
 // are read afterwards have that output. A transaction's offsets and records appear with its commit
 // markers, and none is written during the hold. Only commits wait, usually for milliseconds.
 import { OperatingError } from '../../../../base/errors.ts'
+import { partitionKey } from '../../../../base/partition-key.ts'
 import type { ClusterImage, TopicImage } from '../../../../cluster/image.ts'
 import { TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
 import type { GroupState } from '../../../../tier/bucket/snapshot.ts'
 import { topicSettingsOf } from '../../../../broker/partitions/topic-rules.ts'
-import { coordinatorEpochs, keyOf, type MomentDeps } from './context.ts'
+import { coordinatorEpochs, type MomentDeps } from './context.ts'
 import type { CompactionLimit, Report } from './methods.ts'
 import type { Participants } from './participant.ts'
 
@@ -85,7 +86,7 @@ async function readReports(
   const reports = responses.flatMap((response) => response?.reports ?? [])
   // The latest epoch wins.
   reports.sort((a, b) => a.epoch - b.epoch)
-  return new Map(reports.map((report) => [keyOf(report.topicId, report.index), report]))
+  return new Map(reports.map((report) => [partitionKey(report.topicId, report.index), report]))
 }
 
 /** Returns the users' topics. Throws unless the current leader has reported each archived one. */
@@ -99,7 +100,7 @@ function checkedTopics(
     if (!topicSettingsOf(image, settings, topic).isArchiving) continue
     for (const { index, leader, leaderEpoch } of topic.partitions.values()) {
       if (omitsLeaderless && !image.isLive(leader)) continue
-      if (reports.get(keyOf(topic.id, index))?.epoch === leaderEpoch) continue
+      if (reports.get(partitionKey(topic.id, index))?.epoch === leaderEpoch) continue
       throw unavailable(`${topic.name}-${index} has no steady leader`)
     }
   }

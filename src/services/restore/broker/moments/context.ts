@@ -54,6 +54,3 @@ export function coordinatorEpochs(image: ClusterImage): number {
   }
   return sum
 }
-
-/** Identifies a partition in a map. */
-export const keyOf = (topicId: string, index: number): string => `${topicId}/${index}`

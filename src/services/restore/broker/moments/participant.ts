@@ -1,6 +1,7 @@
 // Every broker's part in a moment. It holds the commits of its coordinators and reports the
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
+import { partitionKey } from '../../../../base/partition-key.ts'
 import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../../../log/partition/partition-log.ts'
 import type { PeerMethod } from '../../../../peer/calls.ts'
@@ -8,7 +9,7 @@ import type { Partition } from '../../../../replication/partition.ts'
 import type { CommitGate } from '../../../transactions/broker/commit-gate.ts'
 import { archiveEnd } from '../../../../tier/manifest/manifest.ts'
 import type { Diskless } from '../../../../broker/append/diskless-port.ts'
-import { coordinatorEpochs, keyOf, recordsMoments, type MomentDeps } from './context.ts'
+import { coordinatorEpochs, recordsMoments, type MomentDeps } from './context.ts'
 import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
 
 /** The calls to the participant of any broker. They return null if it does not respond. */
@@ -63,7 +64,9 @@ export function serveMoments(deps: MomentDeps): Participants {
   peers.handle(HOLD_COMMITS, own.hold)
   peers.handle(READ_POSITIONS, own.read)
   peers.handle(RELEASE_COMMITS, (request) => {
-    limits = new Map(request.limits.map((one) => [keyOf(one.topicId, one.index), one.stable]))
+    limits = new Map(
+      request.limits.map((one) => [partitionKey(one.topicId, one.index), one.stable]),
+    )
     return own.release(request)
   })
   return {
@@ -120,7 +123,7 @@ function compactionLimiter(
   return (log) => {
     const { archive } = log.settings
     if (archive === null || !recordsMoments(member.image())) return Infinity
-    const limit = limitOf(keyOf(log.identity.topicId, log.identity.index))
+    const limit = limitOf(partitionKey(log.identity.topicId, log.identity.index))
     if (limit >= log.active.base || !log.state.producers.hasMarkers) {
       waits.delete(log)
       return Infinity

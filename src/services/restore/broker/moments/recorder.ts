@@ -3,13 +3,14 @@
 // from all brokers (participant.ts), and store-moments.ts keeps it in each bucket. A restore picks
 // one by the rules of services/restore/core/cut.ts. This file has the schedule and the metric.
 import { OperatingError } from '../../../../base/errors.ts'
+import { partitionKey } from '../../../../base/partition-key.ts'
 import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
 import { backoffMs } from '../../../../flow/backoff.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import type { Labels } from '../../../../ports/telemetry.ts'
 import type { Positions } from '../../core/cut.ts'
 import { capture, type Capture } from './capture.ts'
-import { keyOf, recordsMoments, type MomentDeps } from './context.ts'
+import { recordsMoments, type MomentDeps } from './context.ts'
 import type { CompactionLimit } from './methods.ts'
 import { serveMoments, type Participants } from './participant.ts'
 import { StoreMoments } from './store-moments.ts'
@@ -140,9 +141,9 @@ export class Recorder {
       const configs = member.image().topicById(topicId)?.configs
       if (configs === undefined || !settings.topic(configs).isCompacting) continue
       for (const [index, { stable, isCopied }] of positions.entries()) {
-        const known = limits.get(keyOf(topicId, index))?.stable ?? Infinity
+        const known = limits.get(partitionKey(topicId, index))?.stable ?? Infinity
         if (isCopied && stable < known)
-          limits.set(keyOf(topicId, index), { topicId, index, stable })
+          limits.set(partitionKey(topicId, index), { topicId, index, stable })
       }
     }
     return [...limits.values()]

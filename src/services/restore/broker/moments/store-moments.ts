@@ -1,6 +1,7 @@
 // The moments of one store, as the controller keeps them. It writes a moment if the cluster has
 // changed, thins out the old ones, and finds the cut that a restore from this store would use.
-import { rewindsOf } from '../../../../cluster/links/state.ts'
+import { partitionKey } from '../../../../base/partition-key.ts'
+import { rewindsOf } from '../../../../cluster/rewinds.ts'
 import { voidFrom } from '../../../../log/truncation/rewind.ts'
 import { deleteKeys } from '../../../../tier/bucket/bulk-operations.ts'
 import { expendable, holds, isCut } from '../../core/cut.ts'
@@ -9,7 +10,7 @@ import { encodeMoment, listMoments, putMoment, readMoment } from '../../core/mom
 import type { ListedMoment, Moment, MomentPorts } from '../../core/moments.ts'
 import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Capture } from './capture.ts'
-import { keyOf, type MomentDeps } from './context.ts'
+import type { MomentDeps } from './context.ts'
 
 const UNKNOWN = { epoch: 0, start: 0, stable: 0, end: 0, isTransactional: false }
 
@@ -45,7 +46,7 @@ export class StoreMoments {
   async record(capture: Capture, generation: number, origin: Positions | null): Promise<void> {
     const { crypto, store } = this.#ports
     const extentOf: ExtentOf = (topicId, index) => {
-      const archives = capture.reports.get(keyOf(topicId, index))?.archives
+      const archives = capture.reports.get(partitionKey(topicId, index))?.archives
       const archive = archives?.find((one) => one.store === this.bucket.name)
       if (archive === undefined) return null
       // A moment with void records is no cut, however far the archive has grown since.
@@ -95,7 +96,7 @@ export class StoreMoments {
     const earlier = new Map(before?.topics.map(({ id, positions }) => [id, positions]))
     const positionOf = (id: string, index: number): Position => {
       const previous = earlier.get(id)?.[index]
-      const report = reports.get(keyOf(id, index)) ?? previous ?? UNKNOWN
+      const report = reports.get(partitionKey(id, index)) ?? previous ?? UNKNOWN
       const { epoch, start, stable, end } = report
       const extent = extentOf(id, index)
       // A log forgets its markers when their producers expire, perhaps before they are archived.

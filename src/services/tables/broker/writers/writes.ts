@@ -1,7 +1,7 @@
 // Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
 import { OperatingError, asError } from '../../../../base/errors.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
-import { formerIds } from '../../../../cluster/links/successors.ts'
+import { formerIds } from '../../../../cluster/successors.ts'
 import type { Appended } from '../../../../ports/upstream.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import { rebindContext } from '../../core/conflicts/context.ts'

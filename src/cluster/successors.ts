@@ -1,7 +1,7 @@
 // A restore gives a new id to each topic that comes back empty, and records that in a property.
 // Gateways and clients may still hold the former id: in the intake, or in the context of a key.
 // A topic that is deleted and created again succeeds nothing.
-import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
+import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from './image.ts'
 
 /** Starts the name of the property that gives a topic's id after restores have replaced it. */
 export const SUCCESSOR_PROPERTY = 'successor/'
