@@ -26,7 +26,7 @@ import type { Call, Place, ReadRequest } from '../../ports/upstream.ts'
 import { isIdempotent } from '../../record/header.ts'
 import type { Input } from '../../wire/schema.ts'
 import { PRODUCE_VERSION } from '../append/admission.ts'
-import { RefusedBatch } from '../append/diskless-port.ts'
+import { RefusedBatch } from '../policies/storage.ts'
 import { ResponseMemory } from '../kafka/response-memory.ts'
 import { forwardedMetric, pathMetrics, produceMetrics } from '../telemetry/path-metrics.ts'
 import {

@@ -11,7 +11,7 @@ import type {
 } from '../../wire/messages/02-list-offsets.ts'
 import { listOffsetsRequest, listOffsetsResponse } from '../../wire/messages/02-list-offsets.ts'
 import type { Input } from '../../wire/schema.ts'
-import type { OffsetAnswer } from '../append/diskless-port.ts'
+import type { OffsetAnswer } from '../policies/storage.ts'
 import { answerClient, unanswered, type QueryDeps } from '../partitions/offset-queries.ts'
 import type { Handler } from './shared/handler.ts'
 import { distinctPartitions } from '../partitions/named-partitions.ts'

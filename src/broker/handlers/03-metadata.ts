@@ -19,7 +19,7 @@ import { metadataRequest, metadataResponse } from '../../wire/messages/03-metada
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { EncodedList } from '../../wire/write-plan.ts'
-import { needsNewEpoch, type ZoneRoutes } from '../append/diskless-port.ts'
+import { needsNewEpoch, type ZoneRoutes } from '../policies/storage.ts'
 import type { Handler, RequestContext } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
 import type { Isolation } from '../metadata/isolation.ts'

@@ -10,7 +10,7 @@ import { Writer } from '../../base/writer.ts'
 import { BUCKETLESS_PROPERTY } from '../../cluster/decide/bucketless.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { EncodedList } from '../../wire/write-plan.ts'
-import type { ZoneRoutes } from '../append/diskless-port.ts'
+import type { ZoneRoutes } from '../policies/storage.ts'
 import type { ListenerView } from './topic-view.ts'
 
 /** The cache starts empty again once it has taken this much. */

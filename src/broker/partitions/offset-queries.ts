@@ -4,7 +4,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch as asEpoch } from '../../base/units.ts'
 import type { Partition, TimestampHit } from '../../replication/partition.ts'
-import type { Client, OffsetAnswer, OffsetQuery, ZoneRoutes } from '../append/diskless-port.ts'
+import type { Client, OffsetAnswer, OffsetQuery, ZoneRoutes } from '../policies/storage.ts'
 import type { LeaderLookup } from './leader-lookup.ts'
 
 /** First version whose clients retry on OFFSET_NOT_AVAILABLE (KIP-207). */

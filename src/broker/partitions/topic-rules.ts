@@ -13,7 +13,7 @@ import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { LogSettings } from '../../log/store/log-host.ts'
 import type { TopicRules } from '../../replication/partition.ts'
-import type { Storage } from '../append/diskless-port.ts'
+import type { Storage } from '../policies/storage.ts'
 
 /** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB

@@ -31,7 +31,7 @@ import type {
   ReadOutcome,
   TimestampHit,
 } from '../partition.ts'
-import { readReal } from './real-reader.ts'
+import { readReal } from '../../services/diskless/core/real-reader.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 
 /** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */

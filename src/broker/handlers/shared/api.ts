@@ -10,7 +10,7 @@ import type { Transactions } from '../../../services/transactions/broker/transac
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { AdminDeps } from '../../admin/actor.ts'
 import { adminFor, type Admin } from '../../admin/admin.ts'
-import type { ZoneRoutes } from '../../append/diskless-port.ts'
+import type { ZoneRoutes } from '../../policies/storage.ts'
 import type { ClientMetrics } from '../../client-metrics/client-metrics.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'

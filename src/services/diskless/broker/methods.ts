@@ -7,7 +7,7 @@ import type { Need } from '../core/eras.ts'
 import type { Reading, Span } from '../core/pack.ts'
 import type { Epochs } from '../../../tier/manifest/departure.ts'
 import type { Field } from '../../../wire/schema.ts'
-import type { OffsetAnswer, OffsetQuery, Placed } from '../../../broker/append/diskless-port.ts'
+import type { OffsetAnswer, OffsetQuery, Placed } from '../../../broker/policies/storage.ts'
 
 const TOPIC_ID: Field = ['topicId', 'uuid']
 const list = (name: string, ...fields: Field[]): Field => [name, '[]struct', { fields }]

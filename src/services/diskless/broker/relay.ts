@@ -12,7 +12,7 @@ import { failureOf } from '../../../peer/calls.ts'
 import { PLACEHOLDER_BYTES } from '../../../record/placeholder.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import { OVERTAKES } from '../../../broker/append/admission.ts'
-import { REROUTED, type Placed } from '../../../broker/append/diskless-port.ts'
+import { REROUTED, type Placed } from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { RouteOrder } from './clients/route-order.ts'
 import {

@@ -17,7 +17,7 @@ import type {
   Diskless,
   Placed,
   Sender,
-} from '../../../broker/append/diskless-port.ts'
+} from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { BucketAccess } from './clients/bucket-access.ts'
 import { RouteOrder } from './clients/route-order.ts'

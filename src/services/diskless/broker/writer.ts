@@ -18,7 +18,7 @@ import {
   RefusedBatch,
   type BucketWrite,
   type BucketWriter,
-} from '../../../broker/append/diskless-port.ts'
+} from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { unknownPartition, unknownTopic } from '../../../broker/cluster-log/partition-lookup.ts'
 import { topicRules } from '../../../broker/partitions/topic-rules.ts'

@@ -15,7 +15,7 @@ import type {
   OffsetAnswer,
   OffsetQuery,
   ZoneRoutes,
-} from '../../../broker/append/diskless-port.ts'
+} from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
 import { answerQuery, unanswered } from '../../../broker/partitions/offset-queries.ts'

@@ -4,7 +4,7 @@
 import { KafkaError } from '../../../../base/errors.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import type { Clock } from '../../../../ports/clock.ts'
-import type { Placed } from '../../../../broker/append/diskless-port.ts'
+import type { Placed } from '../../../../broker/policies/storage.ts'
 import { NOT_LED } from '../methods.ts'
 
 const PAUSE_MS = 25

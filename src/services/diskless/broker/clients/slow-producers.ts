@@ -4,7 +4,7 @@
 import { Cache } from '../../../../base/collections/cache.ts'
 import * as header from '../../../../record/header.ts'
 import type { Notices } from '../../../../wire/cluster-admin.ts'
-import type { Sender } from '../../../../broker/append/diskless-port.ts'
+import type { Sender } from '../../../../broker/policies/storage.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
 import { RequestWindow, type Limit, type Load } from './request-window.ts'
 

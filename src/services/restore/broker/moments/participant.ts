@@ -8,7 +8,7 @@ import type { PeerMethod } from '../../../../peer/calls.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { CommitGate } from '../../../transactions/broker/commit-gate.ts'
 import { archiveEnd } from '../../../../tier/manifest/manifest.ts'
-import type { Diskless } from '../../../../broker/append/diskless-port.ts'
+import type { Diskless } from '../../../../broker/policies/storage.ts'
 import { coordinatorEpochs, recordsMoments, type MomentDeps } from './context.ts'
 import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
 

@@ -1,18 +1,18 @@
 // Reads a log that may have placeholders, and returns real batches within the limits of the read.
 // Their records come from packs. Once those are collected, the archive has the same batches.
-import { concatBytes } from '../../base/bytes.ts'
-import { OperatingError } from '../../base/errors.ts'
-import type { Offset } from '../../base/units.ts'
-import { KiB, offset } from '../../base/units.ts'
-import type { LogRead, ReadLimits } from '../../log/cache/log-read.ts'
-import type { PartitionLog } from '../../log/partition/partition-log.ts'
-import type { PartitionReader } from '../../log/partition/partition-reader.ts'
-import * as header from '../../record/header.ts'
-import { isPlaceholder, pointerOf, realLength } from '../../record/placeholder.ts'
-import { expand, isLoss, positionsIn } from '../../services/diskless/core/expand.ts'
-import type { PackSource } from '../../services/diskless/core/pack.ts'
-import { archiveEnd } from '../../tier/manifest/manifest.ts'
-import type { PartitionTier } from '../../tier/partition-tier.ts'
+import { concatBytes } from '../../../base/bytes.ts'
+import { OperatingError } from '../../../base/errors.ts'
+import type { Offset } from '../../../base/units.ts'
+import { KiB, offset } from '../../../base/units.ts'
+import type { LogRead, ReadLimits } from '../../../log/cache/log-read.ts'
+import type { PartitionLog } from '../../../log/partition/partition-log.ts'
+import type { PartitionReader } from '../../../log/partition/partition-reader.ts'
+import * as header from '../../../record/header.ts'
+import { isPlaceholder, pointerOf, realLength } from '../../../record/placeholder.ts'
+import { expand, isLoss, positionsIn } from './expand.ts'
+import type { PackSource } from './pack.ts'
+import { archiveEnd } from '../../../tier/manifest/manifest.ts'
+import type { PartitionTier } from '../../../tier/partition-tier.ts'
 
 /** One read waits for at most this many packs that are not in memory. */
 const FETCHED_PACKS_MAX = 16
