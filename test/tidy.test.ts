@@ -1,4 +1,4 @@
-// Checks the repository's layers, import cycles, line widths and banned words. Each rule also runs on a
+// Checks the repository's layers, import cycles, widths and banned words. Each rule also runs on a
 // synthetic violation to prove that it can fail.
 import { readFileSync } from 'node:fs'
 import { describe, expect, test } from 'vitest'
@@ -166,7 +166,8 @@ describe('replicationProblems()', () => {
 
 describe('serviceProblems()', () => {
   test('refuses a service that lacks a part, has another one, or is not listed', () => {
-    const problems = serviceProblems(planted('src/services/a/utils/b.ts', ''))
+    const paths = ['src/services/a/utils/b.ts', 'src/services/a/routes/c.ts']
+    const problems = serviceProblems(paths.flatMap((path) => planted(path, '')))
     expect(problems).toContain('src/services/a lacks declaration.ts')
     expect(problems).toContain('src/services/a/utils is no part of a service')
     expect(problems).toContain('edge/gateway.ts does not list src/services/a/routes/')

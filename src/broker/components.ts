@@ -19,8 +19,6 @@ import { ListenerView } from './metadata/topic-view.ts'
 const READ_CACHE_BYTES = 32 * MiB
 const INDEX_CACHE_BYTES = 16 * MiB
 const JOURNAL_FILES_TARGET = 4
-/** No broker can stand in for a leader in DeleteRecords, the APIs of producer state, and queues. */
-const LEADER_APIS: ReadonlySet<number> = new Set([21, 27, 61, 76, 78, 79])
 
 /** Returns the sizes of the log's caches and journal. */
 export function logStoreOptions(options: BrokerOptions): LogStoreOptions {
@@ -84,8 +82,7 @@ export function kafkaListener(
       }),
       dispatch: {
         handle(header, frame, reader, context) {
-          const zones = partitions.diskless?.loaded()?.zones
-          if (zones && LEADER_APIS.has(context.apiKey)) zones.cannotServe(context, true)
+          partitions.policies.storage.loaded()?.routes.onRequest(context, context.apiKey)
           return dispatch.handle(header, frame, reader, context)
         },
       },

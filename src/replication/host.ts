@@ -7,11 +7,11 @@ import type { LogStore } from '../log/store/log-store.ts'
 import type { Telemetry } from '../ports/telemetry.ts'
 import type { RecordTools } from '../record/section.ts'
 import type { ArchiveCopy } from '../tier/compacted/archive-copy.ts'
-import type { PackSource } from '../services/diskless/core/pack.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import type { Assignment } from './core/state.ts'
 import type { IncompleteReplicas } from './incomplete.ts'
 import type { ReplicationMetrics } from './metrics.ts'
+import type { RemoteBatches } from './read/remote-batches.ts'
 import type { Links } from './transport/links.ts'
 import type { Pacing } from './transport/pacing.ts'
 
@@ -26,9 +26,9 @@ export interface Placement extends Assignment {
    * power cut, which takes no transactional batch, and an abort would tear those that committed.
    */
   readonly keepsTransactions?: boolean
-  /** A mirror gets no gap and no marker after a loss. Its link copies the same records again. */
-  readonly isMirror?: boolean
-  /** The replicas that cannot reach the records of a diskless topic. They lead if no other can. */
+  /** A copy of another log gets no gap and no marker after a loss. It is copied again. */
+  readonly isCopy?: boolean
+  /** The replicas that cannot reach the remote records. They lead if no other can. */
   readonly bucketless?: readonly number[]
 }
 
@@ -63,7 +63,7 @@ export interface ReplicaHost {
   readonly incomplete: Pick<IncompleteReplicas, 'has' | 'markOf' | 'add' | 'delete' | 'lowerLevel'>
   /** The partitions for which no earlier process of this broker has acknowledged anything. */
   readonly fresh: { has(partition: PartitionIdentity): boolean }
-  readonly packs: PackSource
+  readonly remote: RemoteBatches
   readonly requests: EpochRequests
   /** The replicas that need periodic ticks. Idle ones leave the set, so they cost no CPU. */
   readonly ticking: Set<{ tick(nowMs: number, ticks: number): void }>

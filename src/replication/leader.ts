@@ -20,7 +20,6 @@ import { isPlaceholder, realLength } from '../record/placeholder.ts'
 import type { RecordTools } from '../record/section.ts'
 import { BatchVerdict, validateBatch } from '../record/validate.ts'
 import { GAP_OFFSETS_MIN } from '../tier/bucket/offset-gap.ts'
-import { expand } from '../services/diskless/core/expand.ts'
 import type { PartitionTier } from '../tier/partition-tier.ts'
 import { countMembers, heldBy } from './core/quorum.ts'
 import type { Core, Frozen } from './core/state.ts'
@@ -370,7 +369,7 @@ export class Leader implements Partition {
   }
 
   appendMarker(marker: ProducerMarker, transactionVersion: number): AppendOutcome {
-    // The transactions of a mirror belong to the source's coordinators.
+    // The transactions of a copy belong to the coordinators of its original.
     if (this.#rules.readOnly?.isCopy === true) return clearOutcome(this.#outcome)
     this.forgetForeignProducers()
     const code = this.isOpen ? this.log.state.producers.checkMarker(marker, transactionVersion) : 0
@@ -510,7 +509,7 @@ export class Leader implements Partition {
   }
 
   expand(placeholder: Uint8Array): Promise<Uint8Array> {
-    return expand(this.#replica.host.packs, placeholder, this.log.identity)
+    return this.#replica.host.remote.expand(placeholder, this.topicId)
   }
 
   watch(wake: () => void): () => void {

@@ -15,10 +15,11 @@ export interface TopicRules extends BatchRules {
   /** Members that must confirm the leader before a read. 1 is the leader alone. */
   readonly readQuorum: number
   /**
-   * Set while a link keeps clients from writing. Only the link appends to a topic that `isCopy`.
+   * Set while clients may not write. A topic that `isCopy` takes only the batches of another log,
+   * and one that `isDraining` still takes those that a gateway has acknowledged.
    */
   readonly readOnly?: (Refusal & Readonly<Record<'isCopy' | 'isDraining', boolean>>) | undefined
-  /** Set if the topic has been a mirror. `ends` has the end of each partition's copied records. */
+  /** Set if the topic has been a copy. `ends` has the end of each partition's copied records. */
   readonly copied?:
     (Omit<ForeignProducers, 'end'> & { readonly ends: readonly number[] }) | undefined
 }
@@ -166,10 +167,10 @@ export interface Partition {
   ): AppendOutcome
   /** Appends a batch built by the broker, such as group records, without validating it. */
   appendOwn(batch: Uint8Array): AppendOutcome
-  /** Like `appendOwn`, for the link of a mirror. Any other topic refuses the batch. */
+  /** Like `appendOwn`, for a topic that `isCopy`. Any other topic refuses the batch. */
   appendCopy(batch: Uint8Array): AppendOutcome
   /**
-   * Keeps this cluster's producers from being taken for mirrored ones with the same id. Call it
+   * Keeps this cluster's producers from being taken for copied ones with the same id. Call it
    * before a batch is compared with the producer state.
    */
   forgetForeignProducers(): void

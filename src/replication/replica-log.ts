@@ -39,7 +39,7 @@ const ANY_POSITION: Continuity = {
 
 /** The replica that owns the log. */
 export interface ReplicaLogOwner {
-  readonly placement: Pick<Placement, 'isAvailable' | 'keepsTransactions' | 'isMirror'>
+  readonly placement: Pick<Placement, 'isAvailable' | 'keepsTransactions' | 'isCopy'>
   /** Resumes the core when a slow operation has finished. */
   supervise(work: Promise<void>): void
   /** The log start offset has advanced. */
@@ -251,7 +251,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   appendGap(): void {
-    if (this.#owner.placement.isMirror === true) return
+    if (this.#owner.placement.isCopy === true) return
     const log = this.#log
     const { store, telemetry, metrics } = this.#host
     const base = log.nextOffset
@@ -271,8 +271,8 @@ export class ReplicaLog implements CoreLog {
   }
 
   abortInterrupted(): void {
-    const { keepsTransactions, isMirror } = this.#owner.placement
-    if (keepsTransactions === true || isMirror === true) return
+    const { keepsTransactions, isCopy } = this.#owner.placement
+    if (keepsTransactions === true || isCopy === true) return
     const log = this.#log
     const { store, telemetry, tools } = this.#host
     const { topicId, index: partition } = log.identity

@@ -166,8 +166,9 @@ export class PartitionTier {
 
   /**
    * Returns the state at the archive's end, or null if no offset was ever archived. It first
-   * fences earlier leaders and archives the records that only packs have. Throws `retry` while the
-   * store is unusable, `fenced` if a newer leader has written, and `closed` after `resign`.
+   * fences earlier leaders and archives the remote records that the log lacks. Throws `retry`
+   * while the store is unusable, `fenced` if a newer leader has written,
+   * and `closed` after `resign`.
    */
   async loadEnd(): Promise<(ArchiveEnd & { readonly isLater: boolean }) | null> {
     await this.#loadPrimary()
@@ -175,12 +176,12 @@ export class PartitionTier {
     const { log } = this
     const { tierStore, archive } = this.#primary
     const isClaimed = await tierStore.confirm()
-    const hasPacks = log.settings.mayHavePlaceholders === true
-    if (!isClaimed && (hasPacks || tierStore.fault !== null))
+    const isRemote = log.settings.mayHavePlaceholders === true
+    if (!isClaimed && (isRemote || tierStore.fault !== null))
       throw new OperatingError('retry', `Cannot open ${this.name} yet: the bucket is not claimed`)
     let manifest = await (isClaimed ? archive.fencePredecessors() : archive.refresh())
-    if (hasPacks && !archive.isSuperseded) {
-      await this.#context.diskless?.packs().archiveTail?.(log, manifest, this.#primary.store)
+    if (isRemote && !archive.isSuperseded) {
+      await this.#context.remote?.segments().archiveTail(log, manifest, this.#primary.store)
       manifest = await archive.refresh()
     }
     if (archive.isSuperseded) await archive.confirm()

@@ -8,11 +8,11 @@ import type { Disk } from '../ports/disk.ts'
 import type { Counter } from '../ports/telemetry.ts'
 import type { ObjectMemory, ObjectStore } from '../ports/object-store.ts'
 import type { BlockReader } from './read/block-reader.ts'
+import type { RemoteSegments } from './remote-segments.ts'
 import type { PartMemory } from './upload/part-memory.ts'
 import type { PageCache } from './read/page-cache.ts'
 import type { StoreHealth } from './store/failover.ts'
 import type { WritePermit } from './store/write-permit.ts'
-import type { PackSource } from '../services/diskless/core/pack.ts'
 
 /** One of the stores of a broker. */
 export interface TierStore {
@@ -73,8 +73,8 @@ export interface TierContext extends MirrorContext {
   readonly readMemory?: ObjectMemory
   readonly disk: Disk
   readonly blocks: BlockReader
-  /** The packs, and the limit on segments that are read from them at once. */
-  readonly diskless?: { packs(): PackSource; readonly slots: Semaphore }
+  /** The records of placeholders, and the limit on the segments that are expanded at once. */
+  readonly remote?: { segments(): RemoteSegments; readonly slots: Semaphore } | undefined
   /** The broker's stores. The first is the default for topics that list none. */
   readonly stores: readonly TierStore[]
   /** Whether the cluster has other brokers, which may have led the partitions before. */

@@ -28,6 +28,7 @@ import { BlockReader } from './read/block-reader.ts'
 import { PageCache } from './read/page-cache.ts'
 import { ReadMemory } from './read/read-memory.ts'
 import { SharedReadMemory } from './read/shared-memory.ts'
+import type { RemoteSegments } from './remote-segments.ts'
 import { StoreMetrics } from './store/store-metrics.ts'
 import type { MirrorMetrics, TierContext, TierStore } from './tier-context.ts'
 import { ClaimedStore, type NamedStore } from './tier-store.ts'
@@ -35,7 +36,6 @@ import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
 import { readHead } from './manifest/head.ts'
 import type { ArchiveOwner } from './upload/partition-archive.ts'
-import { NO_PACKS, type PackSource } from '../services/diskless/core/pack.ts'
 import { Roller } from './upload/roller.ts'
 
 /** Dependencies of Tier. */
@@ -60,6 +60,8 @@ export interface TierDeps {
   /** The rewinds of a partition. By default it has none. */
   rewindsOf?(partition: PartitionIdentity): readonly Rewind[]
   readonly barrier?: TierContext['barrier']
+  /** Absent if no log has placeholders. */
+  readonly remote?: () => RemoteSegments
   /** Whether producers are waiting. Background work is throttled while they are. */
   isBusy(): boolean
   /** Hands a promise to the supervisor. */
@@ -107,8 +109,6 @@ const readMemory = (bytesMax: number, shared: boolean): ObjectMemory =>
 
 /** Runs the archives of all partitions of one broker. */
 export class Tier {
-  /** The broker sets it before a partition opens. */
-  packs: PackSource = NO_PACKS
   readonly #roller = new Roller()
   readonly #deps: TierDeps
   readonly #options: TierOptions
@@ -170,8 +170,8 @@ export class Tier {
         { aheadBytesMax: readBytesMax },
       ),
       slots: new Semaphore({ unitsMax: options.uploadsMax, waitersMax: UPLOADS_WAITING_MAX }),
-      diskless: {
-        packs: () => this.packs,
+      remote: deps.remote && {
+        segments: deps.remote,
         slots: new Semaphore({ unitsMax: options.uploadsMax, waitersMax: UPLOADS_WAITING_MAX }),
       },
       readMemory: memory,
@@ -334,8 +334,7 @@ export class Tier {
     for (const partition of this.#partitions()) {
       const { tier } = partition
       if (tier.isGone) continue
-      // Readers stop at a discarded batch until it is archived.
-      if (this.packs.revivalOf?.(tier.log, tier.log.active)) tier.log.roll()
+      if (this.#deps.remote?.().mustRoll(tier.log) === true) tier.log.roll()
       this.#roller.visit(tier.log, wallMs)
       const limit = partition.limit()
       for (const task of tier.tasks()) {

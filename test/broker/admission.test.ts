@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import type { KafkaError } from '../../src/base/errors.ts'
-import type { AppendCheck } from '../../src/broker/append/admission.ts'
 import { Prevalidator, type ValidationPorts } from '../../src/broker/append/prevalidator.ts'
+import type { AppendCheck } from '../../src/broker/policies/appends.ts'
 import { decompressFast } from '../../src/platform/codecs/fast-path.ts'
 import type { BatchOptions } from '../../src/record/builder.ts'
 import { validateEach } from '../../src/record/validate.ts'
@@ -66,7 +66,7 @@ function addSlowCheck({ cluster }: Scenario): void {
     },
     judge: () => null,
   }
-  must(cluster.machine(1).broker.partitions, 'The broker serves').admission.checks.push(check)
+  must(cluster.machine(1).broker.partitions, 'The broker serves').policies.setCheck(check, true)
 }
 
 /** A small batch that expands beyond the main thread's budget. */

@@ -249,7 +249,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'cut-off-holds-consumers': bug(
     'A cut-off broker sends',
-    'broker/kafka/fetch/fetch-task',
+    'broker/kafka/fetch/fetch-sources',
     'leader?.isCutOff === true',
     'false',
   ),

@@ -11,8 +11,10 @@ import { replicationMetrics } from '../../src/replication/metrics.ts'
 import { Replica } from '../../src/replication/replica.ts'
 import { Links } from '../../src/replication/transport/links.ts'
 import { Pacing } from '../../src/replication/transport/pacing.ts'
-import { NO_PACKS } from '../../src/services/diskless/core/pack.ts'
 import { tools } from '../record/support.ts'
+
+const noPlaceholders = (): Promise<never> =>
+  Promise.reject(new Error('The log has no placeholders'))
 
 const telemetry = createTelemetry({ level: 'silent', processMetrics: false })
 
@@ -52,7 +54,7 @@ export function soleLeader(
     throw new Error('A sole replica has no peers and no requests for the controller')
   }
   const host: ReplicaHost = {
-    packs: NO_PACKS,
+    remote: { read: noPlaceholders, expand: noPlaceholders },
     selfId: 1,
     store,
     tools,

@@ -2,16 +2,16 @@
 // rest of the broker stays away from their insides.
 import { problemAt, type Parsed } from './tree.ts'
 
-const PARTS = ['declaration.ts', 'settings.ts', 'core', 'broker', 'routes', 'commands']
-/** Types that lower layers share with a service, and the roots of its threads. */
-const OPTIONAL_PARTS = /^(ports|(\w+-)?thread\.ts)$/
+const PARTS = ['declaration.ts', 'core', 'broker', 'commands']
+/** Its settings and routes, the types that lower layers share with it, and the roots of threads. */
+const OPTIONAL_PARTS = /^(settings\.ts|routes|ports|(\w+-)?thread\.ts)$/
 
 /** The file of each program that lists the services, and the part that it imports. */
 const LISTS = {
   'src/broker/assembly/wiring.ts': 'declaration.ts',
   'src/config/': 'settings.ts',
   'edge/gateway.ts': 'routes/',
-  'src/cli/program.ts': 'commands/',
+  'src/cli/': 'commands/',
 }
 
 /** The places in src/broker that join several services. A new service needs none of them. */
@@ -22,8 +22,8 @@ const JOINTS = [
   ...['admin/actor.ts', 'admin/admin.ts', 'admin/settings.ts', 'upstream/'],
   ...['http-admin/call.ts', 'http-admin/service.ts', 'telemetry/state-gauges.ts'],
   ...['handlers/shared/api.ts', 'handlers/10-find-coordinator.ts'],
-  // A snapshot and a restore cut across all services.
-  ...['moments/', 'tier/'],
+  // A snapshot holds the state of several services.
+  'tier/',
 ].map((path) => `src/broker/${path}`)
 
 /** Finds misshapen or unlisted services, and the broker's imports of their insides. */
@@ -43,6 +43,7 @@ export function serviceProblems(files: readonly Parsed[]): string[] {
     const routes = own.flatMap(([, , , part, name]) => (part === 'routes' ? [name] : []))
     const isAdminOnly = routes.join() === 'admin.ts'
     for (const [usual, part] of Object.entries(LISTS)) {
+      if (!own.some((path) => path.join('/').startsWith(`${folder}/${part}`))) continue
       const list = part === 'routes/' && isAdminOnly ? 'edge/admin/routes.ts' : usual
       const imports = files.flatMap((each) => (each.file.path.startsWith(list) ? each.imports : []))
       if (imports.some(({ target }) => target?.startsWith(`${folder}/${part}`))) continue

@@ -16,7 +16,7 @@ import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
 import type { TransactionService } from '../../services/transactions/broker/service.ts'
-import type { Notices, OverdueReport } from '../../wire/cluster-admin.ts'
+import type { Notices, OverdueReport, LossQuery, LossReport } from '../../wire/cluster-admin.ts'
 import type { Diagnostics } from '../../wire/diagnostics.ts'
 import type { Balancer } from '../balance/balancer.ts'
 import type { HealthProbes } from '../health/probes.ts'
@@ -45,6 +45,8 @@ export interface AdminDeps {
   readonly balancer: Pick<Balancer, 'rebalance'>
   /** Goes on with the buckets that are ahead of the disks. */
   readonly adopt: (isDryRun: boolean) => Promise<readonly Outcome[]>
+  /** Lists the placeholders of a partition whose records no store has. */
+  readonly findLosses: (query: LossQuery | null | undefined) => Promise<LossReport>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
   readonly probes: Pick<HealthProbes, 'verdict'>
   /** Absolute path of the data directory. */

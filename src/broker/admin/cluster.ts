@@ -32,9 +32,9 @@ const act = async (
   {
     controller,
     balancer,
-    partitions,
     adopt,
-  }: Actor<'controller' | 'balancer' | 'partitions' | 'adopt'>,
+    findLosses,
+  }: Actor<'controller' | 'balancer' | 'adopt' | 'findLosses'>,
   request: own.AlterClusterRequest,
 ): Promise<ActionResult> => {
   const { action, brokerId, replacementId, topic, replicationFactor } = request
@@ -55,11 +55,8 @@ const act = async (
     case ClusterAction.ADOPT:
     case ClusterAction.PLAN_ADOPTION:
       return { outcomes: await adopt(action === ClusterAction.PLAN_ADOPTION) }
-    case ClusterAction.FIND_LOSSES: {
-      const diskless = partitions.diskless?.loaded()
-      if (diskless && request.losses) return { losses: await diskless.findLosses(request.losses) }
-      throw new KafkaError(ErrorCode.INVALID_REQUEST, 'The request names no diskless partition')
-    }
+    case ClusterAction.FIND_LOSSES:
+      return { losses: await findLosses(request.losses) }
     default:
       throw new KafkaError(
         ErrorCode.INVALID_REQUEST,

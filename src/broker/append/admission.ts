@@ -17,35 +17,11 @@ import { isIntact, isPlaceholder, isSuccessor } from '../../record/placeholder.t
 import type { RecordTools } from '../../record/section.ts'
 import { BatchVerdict } from '../../record/validate.ts'
 import type { AppendOutcome, Partition, Refusal, Validated } from '../../replication/partition.ts'
+import type { AppendCheck, Draft } from '../policies/appends.ts'
+import type { Policies } from '../policies/policies.ts'
 import { Duplicates } from './duplicates.ts'
 import type { Prevalidator } from './prevalidator.ts'
 import { ProducerOrder } from './producer-order.ts'
-
-/** A partition as any broker knows it. */
-export type Recipient = Pick<Partition, 'topicId' | 'index' | 'rules'>
-
-/** A service's rule for batches. `batchView` is not validated yet, and is borrowed. */
-export interface AppendCheck {
-  /**
-   * Starts to load the facts that `refusal` needs, or returns null if none are missing. The promise
-   * resolves in bounded time, even if loading fails. The same batch must then get null.
-   */
-  prepare(partition: Partition, batchView: Uint8Array): Promise<unknown> | null
-  /** Decides in the turn of the append. If facts are missing, it returns a retriable error. */
-  refusal(partition: Partition, batchView: Uint8Array, isFromIntake?: boolean): Refusal | null
-  /** Applies the rule to a draft. Rejects with a KafkaError, or is null if it does not apply. */
-  judge(topic: TopicImage, draft: Draft): Promise<unknown> | null
-  /** Applies the rule before a batch's upload, or is null. Diskless topics know no other rules. */
-  inspect?(to: Recipient, batch: Uint8Array): Promise<Refusal | null> | null
-}
-
-/** A client's records, from which a leader will build its own batch. */
-export interface Draft {
-  /** Returns the records as a batch. */
-  batch(): Uint8Array
-  /** Whether the leader adds values that the draft lacks, such as the sum of an increment. */
-  readonly hasIncrements: boolean
-}
 
 /** The way by which the drafts of a batch have come. */
 export interface Origin {
@@ -55,12 +31,6 @@ export interface Origin {
 
 /** Validation as for the newest Produce request, which allows all codecs. */
 export const PRODUCE_VERSION = 13
-
-/** Like AppendCheck, for a transactional batch with its transactional id and Produce version. */
-export interface TransactionCheck {
-  prepare(to: Partition, batch: Uint8Array, id: string, version: number): Promise<unknown> | null
-  refusal(to: Partition, batch: Uint8Array, id: string, version: number): Refusal | null
-}
 
 /** The refusal of a transactional batch that no coordinator can know. */
 export const NO_TRANSACTION: Refusal = {
@@ -95,17 +65,13 @@ export class Admission {
   readonly order: ProducerOrder
   /** Callers acknowledge a duplicate through it. */
   readonly duplicates: Duplicates
-  /** Services add their checks here. */
-  readonly checks: AppendCheck[] = []
-  /** Set by the transaction service. Other batches never reach it. */
-  transactions: TransactionCheck | null = null
   /** Set if the broker has threads for validation. */
   prevalidator: Prevalidator | null = null
-  /** Set by the service of diskless topics. It keeps out placeholders whose packs may go. */
-  fence: (to: Partition, placeholder: Uint8Array) => Refusal | null = () => STARTING
+  readonly #policies: Policies
   readonly #verdict = new BatchVerdict()
 
-  constructor(clock: Clock, tools: RecordTools) {
+  constructor(clock: Clock, tools: RecordTools, policies: Policies) {
+    this.#policies = policies
     this.duplicates = new Duplicates(tools)
     this.order = new ProducerOrder(clock)
   }
@@ -116,13 +82,13 @@ export class Admission {
     batch: Uint8Array,
     version: number,
     transactionalId: string | null,
-    checks: readonly AppendCheck[] = this.checks,
+    checks: readonly AppendCheck[] = this.#policies.checks,
   ): Promise<unknown> | null {
     if (to.rules.readOnly?.isCopy === true) return null
     to.forgetForeignProducers()
     const loading = checks.flatMap((check) => check.prepare(to, batch) ?? [])
     if (transactionalId !== null && inTransaction(batch)) {
-      const verifying = this.transactions?.prepare(to, batch, transactionalId, version)
+      const verifying = this.#policies.transactions?.prepare(to, batch, transactionalId, version)
       if (verifying) loading.push(verifying)
     }
     return loading.length === 0 ? null : Promise.all(loading)
@@ -140,15 +106,16 @@ export class Admission {
     transactionalId: string | null,
     isFromIntake = false,
     validated?: Validated,
-    checks: readonly AppendCheck[] = this.checks,
+    checks: readonly AppendCheck[] = this.#policies.checks,
   ): AppendOutcome {
     to.forgetForeignProducers()
     let refusal: Refusal | null = isFromIntake ? null : (to.rules.readOnly ?? null)
     if (refusal === null && inTransaction(batch)) {
+      const { transactions } = this.#policies
       refusal =
-        transactionalId === null || this.transactions === null
+        transactionalId === null || transactions === null
           ? NO_TRANSACTION
-          : this.transactions.refusal(to, batch, transactionalId, version)
+          : transactions.refusal(to, batch, transactionalId, version)
     }
     if (refusal === null && !isFromIntake && this.order.overtakes(batch, to)) refusal = OVERTAKES
     for (let i = 0; refusal === null && i < checks.length; i++) {
@@ -173,7 +140,8 @@ export class Admission {
       this.reject(to.index, placeholder, code, message)
     if (!isPlaceholder(placeholder, 0) || !isIntact(placeholder, 0))
       return refuse({ code: ErrorCode.CORRUPT_MESSAGE, message: 'The placeholder is damaged' })
-    const refusal = this.fence(to, placeholder)
+    const remote = this.#policies.storage.loaded()
+    const refusal = remote === null ? STARTING : remote.refusal(to, placeholder)
     if (refusal !== null) return refuse(refusal)
     const verdict = this.#verdict.ofValid(placeholder)
     // Only the uploader knows of an earlier batch that never came here.
@@ -188,7 +156,7 @@ export class Admission {
   /** Resolves if every check accepts the draft. Returns null if none applies to the topic. */
   judge(topic: TopicImage | undefined, draft: Draft): Promise<unknown> | null {
     let all: Promise<unknown> | null = null
-    for (const check of this.checks) {
+    for (const check of this.#policies.checks) {
       const judging = topic && check.judge(topic, draft)
       if (judging) all = Promise.all([all, judging])
     }

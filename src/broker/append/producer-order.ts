@@ -84,7 +84,7 @@ export class ProducerOrder {
     return this.#awaitsEarlier(keyOf(batch, partition), sequenceOf(batch))
   }
 
-  /** Producers of diskless topics may change brokers, while the former one still has a batch. */
+  /** A producer may change its stand-in, while the former one still has a batch. */
   rerouted(): void {
     this.#reroutedMs = this.#clock.monotonicMs()
   }

@@ -24,6 +24,7 @@ import { FreshPartitions } from '../partitions/fresh-partitions.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { RestartMarks, removeOrphans } from '../partitions/startup.ts'
 import { openingSettings } from '../partitions/topic-rules.ts'
+import { Policies } from '../policies/policies.ts'
 import { sharedFileChecks } from '../scrub/shared-files.ts'
 import type { Tiering } from '../tier/tiering.ts'
 import type { Services } from './services.ts'
@@ -48,6 +49,7 @@ export interface Core extends Omit<Boot, 'onMember'> {
   readonly member: ClusterMember
   readonly gates: FeatureGates
   readonly partitions: Partitions
+  readonly policies: Policies
   /** Null without an object store. */
   readonly tiering: Tiering | null
   /** Null if the audit log is off. */
@@ -92,13 +94,14 @@ export async function openCore(boot: Boot): Promise<Core> {
   }
   services.add({ start: followLevel, onMetadata: followLevel })
 
+  const policies = new Policies()
   const stores = (await ports.openStores?.()) ?? []
   const tiering =
     stores.length === 0
       ? null
       : await (
           await tierCode()
-        ).Tiering.open({ ...ports, stores, member }, settings, directory, supervisor)
+        ).Tiering.open({ ...ports, stores, member, policies }, settings, directory, supervisor)
   // The tier closes before the partitions. A start may also fail before they exist.
   let closing: Promise<void> | undefined
   const tierEnd = services.add({ close: (isClean) => (closing ??= tiering?.close(isClean)) })
@@ -112,6 +115,7 @@ export async function openCore(boot: Boot): Promise<Core> {
     ...startup,
     supervisor,
     tier: tiering?.tier ?? null,
+    policies,
     tools: { crypto, compression },
     incomplete,
     fresh,
@@ -138,7 +142,7 @@ export async function openCore(boot: Boot): Promise<Core> {
   warnInvalidSettings(member.image(), settings, telemetry)
   const fileChecks = sharedFileChecks({ store, member, directory, incomplete })
   const gates = new FeatureGates(member, settings)
-  const opened = { directory, member, gates, partitions, tiering, audit, fileChecks }
+  const opened = { directory, member, gates, partitions, policies, tiering, audit, fileChecks }
   return { ...boot, ports, settings, ...opened }
 }
 

@@ -13,6 +13,7 @@ import { groupService, type GroupParts } from '../../services/groups/declaration
 import { icebergService } from '../../services/iceberg/declaration.ts'
 import { linkService, type LinkParts } from '../../services/links/declaration.ts'
 import { queueService, type QueueParts } from '../../services/queues/declaration.ts'
+import { restoreService } from '../../services/restore/declaration.ts'
 import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
 import { schemaService, type SchemaParts } from '../../services/schemas/declaration.ts'
 import { guardedController } from '../../services/tables/broker/guard.ts'
@@ -79,7 +80,7 @@ export async function wire(
   extend?: (assembly: Assembly<Parts>) => void,
 ): Promise<Wired> {
   const { ports, options, settings, services, supervisor } = core
-  const { member, partitions, tiering, audit, fileChecks } = core
+  const { member, partitions, policies, tiering, audit, fileChecks } = core
   const { clock, crypto, compression, telemetry } = ports
   const { peers } = member
   const controller = guardedController(core, (change) =>
@@ -132,10 +133,12 @@ export async function wire(
     .with(groupService)
     .with(queueService)
     .with(transactionService)
+    .with(restoreService)
   if (tiering !== null) {
     const drain: BrokerTables['drain'] = (...call) => tables.drain(...call)
     const isMerged = (batchView: Uint8Array): boolean => tables.isMerged(batchView)
-    const sources = { ...archived.parts, log, tables: { drain, isMerged }, compression }
+    const { recordMoments: companion, ...states } = archived.parts
+    const sources = { ...states, companion, log, tables: { drain, isMerged }, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   const assembly = archived.with(tableService).with(linkService).with(icebergService)
@@ -173,7 +176,7 @@ export async function wire(
   const notices = (): Notices | null =>
     noticesOf(
       tiering?.faults() ?? [],
-      partitions.diskless?.loaded()?.slowProducers() ?? [],
+      parts.slowProducers(),
       weaknessesOf(image(), peers.selfId, policy),
     )
   const probes = new HealthProbes(
@@ -203,7 +206,7 @@ export async function wire(
     scrubber,
     failovers,
     isolation: () => isolationOf({ member, partitions, failovers }),
-    zones: () => partitions.diskless?.loaded()?.zones ?? null,
+    routes: () => policies.storage.loaded()?.routes ?? null,
     gates: core.gates,
     background,
     leaders: leaderLookup(partitions),

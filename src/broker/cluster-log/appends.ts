@@ -112,7 +112,7 @@ export class Appends {
             )
           : undefined
       const { admission } = partitions
-      const checks = isPlaceholder ? [] : admission.checks
+      const checks = isPlaceholder ? [] : partitions.policies.checks
       const preparing = admission.prepare(leader, batch, PRODUCE_VERSION, id, checks)
       const turn = this.#turn(leader, preparing, ahead?.done ?? null)
       if (turn !== undefined) await turn

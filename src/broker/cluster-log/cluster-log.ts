@@ -5,7 +5,7 @@
 // Forwarded operations use only this broker's partitions. A request therefore cannot circle between
 // brokers whose images differ.
 //
-// The records of a diskless topic stay in this broker's zone. A write forwards only a placeholder.
+// Remote records stay in this broker's zone. A write uploads them and forwards only a placeholder.
 // A read gets its bounds from the leader, and its bytes from a follower in the zone.
 import { concatBytes } from '../../base/bytes.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
@@ -148,7 +148,7 @@ export class ClusterLog {
     }))
   }
 
-  /** Like `route`, for an append. For a diskless topic it uploads, and routes the placeholder. */
+  /** Like `route`, for an append. It uploads remote records, and routes their placeholder. */
   async write(
     where: Target | AppendPlace,
     batch: Uint8Array,
@@ -163,9 +163,8 @@ export class ClusterLog {
     }
     const { partitions } = this.#deps
     const topic = partitions.byId(target.topicId)
-    if (topic === null || topic.storage === 'disk' || partitions.diskless === null)
-      return run({ batch, isPlaceholder: false })
-    const { writer } = await partitions.diskless.service()
+    if (topic === null || topic.storage === 'disk') return run({ batch, isPlaceholder: false })
+    const { writer } = await partitions.policies.storage.load()
     const to = { topicId: target.topicId, index: target.partition }
     if (topic.storage === 'mixed') {
       await writer.drained(to)
@@ -218,7 +217,7 @@ export class ClusterLog {
     }
   }
 
-  /** A follower in this zone, if the partition is diskless and led from another zone. */
+  /** A follower in this zone, if the records are remote and the leader is in another zone. */
   #nearFollower({ topicId, partition }: Target): number | null {
     const { member, partitions, settings } = this.#deps
     const { rack } = settings.broker

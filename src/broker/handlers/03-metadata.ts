@@ -3,7 +3,6 @@
 // replicas · v7 leader epochs · v8 authorized operations · v9 flexible · v10 topic ids in responses
 // · v11 no cluster operations · v12 lookup by id · v13 top-level error.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { ERA_PROPERTY } from '../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { isInternalTopic, validateTopicName } from '../../cluster/topic-name.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
@@ -19,8 +18,8 @@ import { metadataRequest, metadataResponse } from '../../wire/messages/03-metada
 import type { Input } from '../../wire/schema.ts'
 import { ZERO_UUID } from '../../wire/schema.ts'
 import type { EncodedList } from '../../wire/write-plan.ts'
-import { needsNewEpoch, type ZoneRoutes } from '../policies/storage.ts'
-import type { Handler, RequestContext } from './shared/handler.ts'
+import type { Routes } from '../policies/routes.ts'
+import type { Handler } from './shared/handler.ts'
 import type { Failovers } from '../metadata/failovers.ts'
 import type { Isolation } from '../metadata/isolation.ts'
 import { PartitionLists } from '../metadata/partition-lists.ts'
@@ -39,18 +38,8 @@ export interface MetadataDeps {
   readonly creator: Pick<TopicCreator, 'create'>
   /** Keeps fenced brokers in the list. By default only live ones are listed. */
   readonly failovers?: Pick<Failovers, 'isListed'>
-  readonly zones?: () => ZoneRoutes | null
+  readonly routes?: () => Routes | null
   readonly isolation?: () => Isolation | null
-  /** Hears of each client whose library cannot use stand-ins. */
-  readonly ignoresHint?: (client: RequestContext) => void
-}
-
-/** Returns the zone whose brokers stand in for the client's leaders, or null. */
-function standInZone(deps: MetadataDeps, context: RequestContext): string | null {
-  const zone = deps.zones?.()?.zoneOf(context) ?? null
-  if (zone === null || !needsNewEpoch(context.software)) return zone
-  deps.ignoresHint?.(context)
-  return null
 }
 
 type Topic = Input<MetadataResponseTopic>
@@ -90,10 +79,9 @@ export const metadata =
     const image = deps.image()
     const isolation = deps.isolation?.()
     const view = new ListenerView(image, deps.selfId, advertised, isolation)
-    const zones = deps.zones?.()
-    const zone = standInZone(deps, context)
+    const standIns = deps.routes?.()?.standInsOf(context)
     const listOf = (topic: TopicImage): EncodedList =>
-      lists.get(view, topic, version, zone && zones?.covers(topic) ? { zone, zones } : undefined)
+      lists.get(view, topic, version, standIns?.covers(topic) === true ? standIns : undefined)
     const operationsOn = (name: string): number =>
       request.includeTopicAuthorizedOperations
         ? access.operations(ResourceType.TOPIC, name)
@@ -161,23 +149,12 @@ export const metadataApi: Api = defineApi({
   response: metadataResponse,
   access: perResource('Describe on each topic; Create on the topic or the cluster to create it'),
   handler: (deps) => {
-    let hasWarned = false
-    const ignoresHint = ({ clientId, software }: RequestContext): void => {
-      if (hasWarned) return
-      hasWarned = true
-      deps.telemetry.log('warn', 'a zone hint is ignored', {
-        clientId,
-        software: `${software?.name} ${software?.version}`,
-        advice: 'upgrade the client to librdkafka 2.8 or later',
-      })
-    }
     const autoCreates = (): boolean => deps.settings.broker.autoCreatesTopics
-    const respond = metadata({ ...deps, autoCreates, ignoresHint })
-    // A client keeps its leaders for minutes, so the first response must know its zone.
+    const respond = metadata({ ...deps, autoCreates })
+    const { storage } = deps.partitions.policies
+    // A client keeps its leaders for minutes, so the first response must have its stand-ins.
     const loading = (): Promise<unknown> | undefined =>
-      deps.image().property(ERA_PROPERTY) !== undefined && deps.zones() === null
-        ? deps.partitions.diskless?.service()
-        : undefined
+      storage.isInUse() && storage.loaded() === null ? storage.load() : undefined
     return (request, context) =>
       (deps.failovers.pending() ?? loading())?.then(() => respond(request, context)) ??
       respond(request, context)

@@ -210,8 +210,8 @@ async function compare(
   let store = primary.storeOf(head.topicId)
   if ((await store.head(goneKey(head.topicId))) !== null) return conflict(DELETED)
   let manifest = head
-  if (log.settings.mayHavePlaceholders === true && partitions.diskless !== null)
-    ({ manifest, store } = await (await partitions.diskless.service()).withTail(head, store))
+  if (log.settings.mayHavePlaceholders === true)
+    ({ manifest, store } = await (await partitions.policies.storage.load()).withTail(head, store))
   const [end, logEnd] = [archiveEnd(manifest), log.nextOffset]
   const known = await readLocalManifest(ports, head)
   const knownEnd = known === null ? 0 : archiveEnd(known)

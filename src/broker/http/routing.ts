@@ -2,10 +2,11 @@
 // The information is only a hint, because every broker forwards the requests that it cannot serve.
 // src/cluster/gateway-routing.ts defines the exchange.
 import type { Context, Next } from 'hono'
+import { storageOf } from '../../cluster/decide/storage-mode.ts'
 import { ROUTING, restoresOf, type BrokerList } from '../../cluster/gateway-routing.ts'
+import { standInOf } from '../../cluster/placement/stand-in.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { standInOf, storageOf } from '../partitions/topic-rules.ts'
 import { jsonError } from './json-error.ts'
 
 /** This broker's view of the cluster. */

@@ -17,7 +17,7 @@ import type { Address, Connection, ConnectionHandler } from '../../ports/network
 import type { Identity } from '../../security/identity.ts'
 import type { ClientIdCache } from '../../wire/headers.ts'
 import { clientIdCache, readRequestHeader } from '../../wire/headers.ts'
-import type { Software } from '../policies/storage.ts'
+import type { Software } from '../policies/routes.ts'
 import { FrameInput } from './frame-input.ts'
 import type { ClientConnection, RequestContext } from '../handlers/shared/handler.ts'
 import type { ResponseSlot } from './response-queue.ts'

@@ -2,9 +2,10 @@
 // request is read. The response is sent once all partitions satisfy `acks`. Single-partition
 // requests, the common case, use a pooled response slot and build no result lists.
 //
-// Any broker takes the batches of a diskless topic. Their uploads do not hold back later requests.
+// Any broker takes the batches of a topic whose records are remote, and gives them to the storage
+// policy. Their uploads do not hold back later requests.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { FormatError, KafkaError } from '../../base/errors.ts'
+import { FormatError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { AppendOutcome, Partition, Refusal } from '../../replication/partition.ts'
@@ -14,9 +15,9 @@ import type { Guard } from '../../security/acl/guard.ts'
 import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
-import { OVERTAKES, type Admission } from '../append/admission.ts'
-import { REROUTED, RefusedBatch } from '../policies/storage.ts'
-import type { BucketRequest, Diskless } from '../policies/storage.ts'
+import type { Admission } from '../append/admission.ts'
+import type { RemoteStorage } from '../policies/storage.ts'
+import type { BucketRequest } from '../policies/storage.ts'
 import { isCompressed, type Candidate, type Prevalidation } from '../append/prevalidator.ts'
 import type { ProduceFrame, RequestSource } from './connection-host.ts'
 import type { Partitions, TopicEntry } from '../partitions/partitions.ts'
@@ -43,13 +44,6 @@ export const PRODUCE_ENTRIES_MAX = 100_000
 /** An upload gets this long, even if the request's timeout is shorter. Not so in a transaction. */
 const UPLOAD_MS_MIN = 5000
 const ADMIN_CLIENT = '__admin_client'
-const UNKNOWN_OUTCOME = { code: ErrorCode.REQUEST_TIMED_OUT, message: null }
-/** The errors of a broker that cannot reach the leader or the store. */
-const UNREACHED: readonly number[] = [
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.REQUEST_TIMED_OUT,
-  ErrorCode.KAFKA_STORAGE_ERROR,
-]
 const decoder = new TextDecoder()
 
 /** Counters for Produce requests. */
@@ -93,8 +87,8 @@ export class ProducePath {
   readonly #deferred = new WeakMap<RequestSource, FrameVerdicts>()
   /** Whether the cursor's request has a compressed batch. `#prepare` finds out. */
   #hasCompressed = false
-  /** Set if the cursor's request has a batch for a diskless topic. */
-  #diskless: Diskless | null = null
+  /** Set if the cursor's request has a batch to upload. */
+  #remote: RemoteStorage | null = null
 
   constructor(deps: ProduceDeps) {
     this.#partitions = deps.partitions
@@ -119,14 +113,14 @@ export class ProducePath {
     }
     this.#transactionalId = cursor.transactionalId()
     this.#hasCompressed = false
-    this.#diskless = null
+    this.#remote = null
     const preparing = this.#prepare(source, frame) ?? this.#prevalidate(source, frame)
     if (preparing !== null) return preparing
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
     source.meter?.throttleBytes('produce', frame.end - frame.at)
     cursor.rewind()
-    if (cursor.partitionCount === 1 && this.#diskless === null) this.#appendSingle(source, frame)
+    if (cursor.partitionCount === 1 && this.#remote === null) this.#appendSingle(source, frame)
     else this.#appendMany(source, frame)
     return null
   }
@@ -142,7 +136,7 @@ export class ProducePath {
       !authorizer.allows(identity, Operation.WRITE, ResourceType.TRANSACTIONAL_ID, id)
     )
       return null
-    const hasChecks = id !== null || this.#admission.checks.length > 0
+    const hasChecks = id !== null || this.#partitions.policies.checks.length > 0
     let missing: Promise<unknown>[] | null = null
     while (cursor.nextTopic()) {
       const topic = this.#topic(frame)
@@ -175,24 +169,24 @@ export class ProducePath {
 
   /** An upload waits for memory, and a plain batch for the uploads that came before it. */
   #prepareUpload({ identity }: RequestSource, topic: TopicEntry): Promise<unknown> | null {
-    const { diskless } = this.#partitions
+    const { storage } = this.#partitions.policies
     const { authorizer } = this.#guard
     if (!authorizer.allows(identity, Operation.WRITE, ResourceType.TOPIC, topic.name)) return null
-    const loaded = diskless?.loaded() ?? null
-    if (loaded === null) return diskless?.service() ?? null
+    const loaded = storage.loaded()
+    if (loaded === null) return storage.load()
     if (topic.storage === 'mixed')
       return loaded.writer.drained({ topicId: topic.id, index: this.#cursor.partition })
-    this.#diskless = loaded
+    this.#remote = loaded
     return loaded.writer.room()
   }
 
-  /** Returns null if the cursor's request has no batch for a diskless topic. */
+  /** Returns null if the cursor's request has no batch to upload. */
   #beginUploads(source: RequestSource, frame: ProduceFrame): BucketRequest | null {
-    if (this.#diskless === null) return null
+    if (this.#remote === null) return null
     const { identity, software, advertised } = source
     const canReach = (id: number): boolean => this.#reach(id, advertised) !== undefined
     const sender = { clientId: clientIdOf(frame), identity, software, connection: source, canReach }
-    return this.#diskless.begin(sender, this.#cursor.acks !== 0)
+    return this.#remote.begin(sender, this.#cursor.acks !== 0)
   }
 
   /** Sends the cursor's batch to the bucket. Returns null if it takes the plain path. */
@@ -202,29 +196,20 @@ export class ProducePath {
     topic: TopicEntry | null,
     request: BucketRequest,
   ): Promise<ProducedPartition> | null {
-    const diskless = this.#diskless
     const { acks, partition: index, timeoutMs, version } = this.#cursor
-    if (diskless === null || topic?.storage !== 'bucket' || Math.abs(acks) > 1) return null
+    if (topic?.storage !== 'bucket' || Math.abs(acks) > 1) return null
     const leastMs = this.#transactionalId === null ? UPLOAD_MS_MIN : 0
     const deadlineMs = this.#clock.monotonicMs() + Math.max(timeoutMs, leastMs)
     const patience = { deadlineMs, requester: acks === 0 ? null : source }
     const write = { topicId: topic.id, index, batchView: this.#batch(frame), version, ...patience }
-    const clientId = topic.leaders[index] === undefined ? clientIdOf(frame) : ''
-    return request.write(write, this.#transactionalId).then(
-      (placed) => ({ ...partitionError(index, ErrorCode.NONE), ...placed }),
-      (error: unknown) => {
-        const { code, message } = error instanceof KafkaError ? error : UNKNOWN_OUTCOME
-        if (UNREACHED.includes(code) && message !== REROUTED)
-          diskless.zones.cannotServe({ clientId, identity: source.identity }, false)
-        // This must not excuse further gaps, or the batch before it would never hear of a real one.
-        if (message === OVERTAKES.message)
-          return { ...partitionError(index, code), errorMessage: message }
-        const badRecordIndexes = error instanceof RefusedBatch ? error.badRecordIndexes : []
-        const refusal = { code, message, badRecordIndexes }
-        // A redirect would lead the client out of its zone.
-        return { ...this.#rejection(source, topic, index, refusal), currentLeader: null }
-      },
-    )
+    return request.write(write, this.#transactionalId).then((result) => {
+      if (!('code' in result)) return { ...partitionError(index, ErrorCode.NONE), ...result }
+      // This must not excuse further gaps, or the batch before it would never hear of a real one.
+      if (result.overtakes)
+        return { ...partitionError(index, result.code), errorMessage: result.message }
+      // A redirect would lead the client away from its stand-in.
+      return { ...this.#rejection(source, topic, index, result), currentLeader: null }
+    })
   }
 
   /** Validates the compressed batches that may be appended. Returns a promise if a thread does. */

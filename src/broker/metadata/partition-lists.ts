@@ -7,10 +7,9 @@ import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
-import { BUCKETLESS_PROPERTY } from '../../cluster/decide/bucketless.ts'
 import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
 import { EncodedList } from '../../wire/write-plan.ts'
-import type { ZoneRoutes } from '../policies/storage.ts'
+import type { StandIns } from '../policies/routes.ts'
 import type { ListenerView } from './topic-view.ts'
 
 /** The cache starts empty again once it has taken this much. */
@@ -22,17 +21,11 @@ const CACHED_PARTITIONS_MIN = 8
 /** The size of a partition with three replicas. */
 const PARTITION_BYTES = 50
 
-/** The zone whose brokers stand in for the leaders. */
-interface Near {
-  readonly zone: string
-  readonly zones: ZoneRoutes
-}
-
 function encodePartitions(
   view: ListenerView,
   topic: TopicImage,
   version: number,
-  near?: Near,
+  standIns?: StandIns,
 ): EncodedList {
   const { partitions } = topic
   const writer = new Writer(4 + partitions.size * PARTITION_BYTES)
@@ -57,7 +50,7 @@ function encodePartitions(
     if (isUnknown) writer.int16(ErrorCode.LEADER_NOT_AVAILABLE)
     else writer.int16(code === 0 && omits ? ErrorCode.REPLICA_NOT_AVAILABLE : code)
     writer.int32(index)
-    writer.int32(near && leader >= 0 ? near.zones.standIn(near.zone, partition, canReach) : leader)
+    writer.int32(standIns && leader >= 0 ? standIns.of(partition, canReach) : leader)
     if (version >= 7) writer.int32(leaderEpoch)
     writeIds(omits ? replicas.filter((id) => !offline.includes(id)) : replicas)
     writeIds(omits ? inSync.filter((id) => !offline.includes(id)) : inSync)
@@ -80,10 +73,10 @@ export class PartitionLists {
   }
 
   /** The `partitions` field of `topic`, which must belong to the view's image. */
-  get(view: ListenerView, topic: TopicImage, version: number, near?: Near): EncodedList {
+  get(view: ListenerView, topic: TopicImage, version: number, standIns?: StandIns): EncodedList {
     const { partitions } = topic
     if (partitions.size < CACHED_PARTITIONS_MIN || view.disowns !== undefined) {
-      return encodePartitions(view, topic, version, near)
+      return encodePartitions(view, topic, version, standIns)
     }
     const { brokers } = view.image.state
     if (brokers !== this.#brokers || this.#bytes >= this.#bytesMax) {
@@ -92,11 +85,10 @@ export class PartitionLists {
       this.#bytes = 0
     }
     const lists = this.#lists.get(partitions) ?? new Map<string, EncodedList>()
-    const route = near ? `${near.zone} ${view.image.property(BUCKETLESS_PROPERTY)}` : ''
-    const key = `${version} ${view.listener ?? ''} ${route}`
+    const key = `${version} ${view.listener ?? ''} ${standIns?.key ?? ''}`
     let list = lists.get(key)
     if (list === undefined) {
-      list = encodePartitions(view, topic, version, near)
+      list = encodePartitions(view, topic, version, standIns)
       this.#lists.set(partitions, lists.set(key, list))
       this.#bytes += ENTRY_BYTES + list.bytes.buffer.byteLength
     }

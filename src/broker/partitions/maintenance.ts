@@ -173,8 +173,7 @@ class SweptReplica implements SweptPartition, CompactedPartition {
 
   uploadLimit(): number {
     const uploaded = this.#replica.view.tier?.compactionLimit(this.limit()) ?? Infinity
-    const { restorableFrom, revocableFrom } = this.#partitions
-    return Math.min(uploaded, restorableFrom(this.#replica), revocableFrom(this.#replica))
+    return Math.min(uploaded, this.#partitions.policies.heldFrom('compactionLimit', this.#replica))
   }
 
   purgeLimit(): Promise<number> {

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { leaderEpoch as asEpoch } from '../../base/units.ts'
 import type { Partition, TimestampHit } from '../../replication/partition.ts'
-import type { Client, OffsetAnswer, OffsetQuery, ZoneRoutes } from '../policies/storage.ts'
+import type { Client, OffsetAnswer, OffsetQuery, Routes } from '../policies/routes.ts'
 import type { LeaderLookup } from './leader-lookup.ts'
 
 /** First version whose clients retry on OFFSET_NOT_AVAILABLE (KIP-207). */
@@ -34,8 +34,8 @@ export const unanswered = (errorCode: number): OffsetAnswer => {
 /** Dependencies of `answerClient`. */
 export interface QueryDeps {
   readonly leaders: LeaderLookup
-  /** Absent or null unless the cluster has diskless topics. */
-  readonly zones?: () => ZoneRoutes | null
+  /** Absent or null if no client has stand-ins. */
+  readonly routes?: () => Routes | null
 }
 
 /** Answers a client's query here, or asks the leader for which this broker stands in. */
@@ -43,7 +43,7 @@ export const answerClient = (
   deps: QueryDeps,
   client: Client,
   query: OffsetQuery,
-): Promise<OffsetAnswer> => deps.zones?.()?.ask(client, query) ?? answerQuery(deps.leaders, query)
+): Promise<OffsetAnswer> => deps.routes?.()?.ask(client, query) ?? answerQuery(deps.leaders, query)
 
 /** Answers a query from this broker's leaders. */
 export async function answerQuery(

@@ -7,12 +7,11 @@ import { Reader } from '../../base/reader.ts'
 import { offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
 import { sameBucketless } from '../../cluster/decide/bucketless.ts'
-import { forkEpochOf, regrowthOf, storesAhead } from '../../cluster/decide/history.ts'
+import { forkEpochOf, storesAhead } from '../../cluster/decide/history.ts'
+import { type Storage, storageOf } from '../../cluster/decide/storage-mode.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
-import { topicsAmong } from '../../cluster/json-values.ts'
-import { Owner, isCopy, roleOf, unsettledFrom } from '../../cluster/links/state.ts'
 import { rewindsOf, rewoundTopics } from '../../cluster/rewinds.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -27,22 +26,16 @@ import type { Cancel } from '../../ports/clock.ts'
 import { successorOf } from '../../replication/changes.ts'
 import { hasOneReplica } from '../../replication/core/state.ts'
 import type { Placement } from '../../replication/host.ts'
-import type { Partition } from '../../replication/partition.ts'
+import type { Partition, TopicRules } from '../../replication/partition.ts'
 import { Replica } from '../../replication/replica.ts'
 import { statusOf, type ReplicaStatus } from '../../replication/status.ts'
 import { Admission } from '../append/admission.ts'
-import type { DisklessEntrance, Storage } from '../policies/storage.ts'
+import type { Policies } from '../policies/policies.ts'
 import { Backlog, SLICE_REPLICAS } from './backlog.ts'
 import { openLog } from './open-log.ts'
 import { isLedBy, isSoleReplica, placementOf } from './placement.ts'
 import { Replication, type ReplicationDeps } from './replication.ts'
-import {
-  archivesCompacted,
-  rulesIn,
-  logSettings,
-  storageOf,
-  topicSettingsOf,
-} from './topic-rules.ts'
+import { archivesCompacted, rulesIn, logSettings, topicSettingsOf } from './topic-rules.ts'
 
 /** Interval between the deadline checks of requests and replicas. */
 const TICK_MS = 100
@@ -86,15 +79,7 @@ export interface TopicEntry {
 export class Partitions {
   /** Clients' batches reach the partitions through it. */
   readonly admission: Admission
-  /** Set before the broker serves. */
-  diskless: DisklessEntrance | null = null
-  /** The offset from which a service that reads a replica still needs its tombstones. */
-  tombstonesNeededFrom: (replica: Replica) => number = () => Infinity
-  /** The offset from which a restore may still leave records out, so they must cancel no others. */
-  restorableFrom: (replica: Replica) => number = () => Infinity
-  /** Likewise for the failover of a link. A mirror waits until its link has reported the cut. */
-  revocableFrom: (replica: Replica) => number = ({ identity }) =>
-    isCopy(roleOf(this.image(), identity.topicId)) ? 0 : Infinity
+  readonly policies: Policies
   readonly #deps: ReplicationDeps
   readonly #replication: Replication
   readonly #backlog: Backlog
@@ -113,7 +98,8 @@ export class Partitions {
 
   constructor(deps: ReplicationDeps) {
     this.#deps = deps
-    this.admission = new Admission(deps.store.clock, deps.tools)
+    this.policies = deps.policies
+    this.admission = new Admission(deps.store.clock, deps.tools, deps.policies)
     this.#replication = new Replication(
       deps,
       ({ topicId, index }) => this.#topics.get(topicId)?.replicas[index],
@@ -368,7 +354,7 @@ export class Partitions {
     const replica = new Replica(this.#replication, {
       topicName: topic.name,
       log,
-      rules: rulesIn(this.image(), topic.id, values),
+      rules: this.#rules(topic.id, values),
       placement,
       onLeader: (leader) => (topic.leaders[identity.index] = leader),
       onNewerEpoch: () => this.#backlog.expedite(topic.replicas[identity.index]),
@@ -385,11 +371,11 @@ export class Partitions {
     const partition = this.describe(topicId, index)
     if (!this.#isRunning || partition === undefined || !this.#holds(partition)) return null
     const values = this.#topicSettings(topicId)
-    const isMirror = isCopy(roleOf(this.image(), topicId))
+    const { readOnly } = this.policies.writeRulesOf(this.image(), topicId)
     const placement = values && {
       ...placementOf(this.image(), partition, values, identity),
       forkEpoch: forkEpochOf(this.image(), topicId, index),
-      isMirror,
+      isCopy: readOnly?.isCopy === true,
     }
     // No other broker has the records that a sole replica has lost, so waiting would not help.
     const isShort = this.#deps.incomplete.markOf({ topicId, index }) === 'short'
@@ -415,6 +401,10 @@ export class Partitions {
     return topic === undefined ? null : topicSettingsOf(this.image(), this.#deps.settings, topic)
   }
 
+  #rules(topicId: string, values: TopicSettings): TopicRules {
+    return rulesIn(this.image(), values, this.policies.writeRulesOf(this.image(), topicId))
+  }
+
   /** Returns a partition's log settings for recovery, or null if it is not in the metadata. */
   static logSettingsOf(
     image: ClusterImage,
@@ -438,12 +428,8 @@ export class Partitions {
 
   /** Exclusive end of the tombstones that compaction may purge from a replica. */
   async purgeLimit(replica: Replica): Promise<number> {
-    const { topicId, index } = replica.identity
-    return Math.min(
-      await this.#replication.purgeLimit(replica),
-      this.tombstonesNeededFrom(replica),
-      unsettledFrom(this.image(), topicId, index),
-    )
+    const limit = await this.#replication.purgeLimit(replica)
+    return Math.min(limit, this.policies.heldFrom('purgeLimit', replica))
   }
 
   /** Returns true if the topic, as of `image`, may have data in the object store. */
@@ -466,11 +452,10 @@ export class Partitions {
     for (const id of rewoundTopics(delta.scopedConfigs)) this.#rewind(id, delta)
     const isGateMoved =
       archivesCompacted(delta.before) !== archivesCompacted(delta.image) ||
-      regrowthOf(delta.before).size !== regrowthOf(delta.image).size ||
       storesAhead(delta.before).join() !== storesAhead(delta.image).join()
     for (const id of delta.brokerConfigs || isGateMoved ? this.#topics.keys() : delta.topicConfigs)
       this.#configure(id)
-    for (const id of topicsAmong(delta.scopedConfigs, Owner.role)) this.#configure(id)
+    for (const id of this.policies.changedBy(delta)) this.#configure(id)
     this.#applyPartitions(delta)
     if (delta.brokers.length === 0 && sameBucketless(delta.before, delta.image)) return
     this.#linkBrokers()
@@ -592,7 +577,7 @@ export class Partitions {
     for (const replica of this.#topics.get(topicId)?.replicas ?? []) {
       if (replica === undefined) continue
       replica.log.configure(logSettings(values, this.#deps.settings))
-      replica.configure(rulesIn(this.image(), topicId, values))
+      replica.configure(this.#rules(topicId, values))
       this.#refresh(replica.identity)
     }
     const level = this.#deps.incomplete.levelOf(topicId)

@@ -17,14 +17,15 @@ import type { RecordTools } from '../../record/section.ts'
 import type { EpochRequests, ReplicaHost, Stall } from '../../replication/host.ts'
 import type { IncompleteReplicas } from '../../replication/incomplete.ts'
 import { replicationMetrics, type ReplicationMetrics } from '../../replication/metrics.ts'
+import type { RemoteBatches } from '../../replication/read/remote-batches.ts'
 import { Repairer } from '../../replication/repair/repairer.ts'
 import type { Replica } from '../../replication/replica.ts'
 import { Links } from '../../replication/transport/links.ts'
 import { Pacing } from '../../replication/transport/pacing.ts'
 import type { ArchiveCopy } from '../../tier/compacted/archive-copy.ts'
-import { NO_PACKS, type PackSource } from '../../services/diskless/core/pack.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
 import type { Tier } from '../../tier/tier.ts'
+import type { Policies } from '../policies/policies.ts'
 import { epochRequests } from './epoch-requests.ts'
 import { ReplicationHealth } from './replication-health.ts'
 
@@ -53,6 +54,7 @@ export interface ReplicationDeps {
   readonly fresh: ReplicaHost['fresh']
   /** Null if no object store is configured. */
   readonly tier: Tier | null
+  readonly policies: Policies
   /** This broker's membership in the cluster. */
   readonly member: {
     readonly identity: BrokerIdentity
@@ -112,8 +114,8 @@ export class Replication implements ReplicaHost {
     this.#health = new ReplicationHealth(telemetry, this.replicas, this.ticking)
   }
 
-  get packs(): PackSource {
-    return this.#deps.tier?.packs ?? NO_PACKS
+  get remote(): RemoteBatches {
+    return this.#deps.policies.storage.batches
   }
 
   hasLease(): boolean {

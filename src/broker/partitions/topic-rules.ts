@@ -1,19 +1,18 @@
 // Derives the settings of a partition's log and of its leader from the settings of its topic.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { MiB } from '../../base/units.ts'
-import { isBucketless } from '../../cluster/decide/bucketless.ts'
 import { HEALING_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
-import { AHEAD_ADVICE, regrowthOf, storesAhead } from '../../cluster/decide/history.ts'
-import { isDiskless, mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
-import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
-import { isCopy, roleOf, writeRefusal } from '../../cluster/links/state.ts'
+import { AHEAD_ADVICE, storesAhead } from '../../cluster/decide/history.ts'
+import { mayHavePlaceholders, storageOf } from '../../cluster/decide/storage-mode.ts'
+import type { ClusterImage, TopicImage } from '../../cluster/image.ts'
+import { isCopy } from '../../cluster/links/state.ts'
 import { isInternalTopic } from '../../cluster/topic-name.ts'
 import { MAIN_STORE } from '../../config/broker-values.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import type { LogSettings } from '../../log/store/log-host.ts'
 import type { TopicRules } from '../../replication/partition.ts'
-import type { Storage } from '../policies/storage.ts'
+import type { WriteRules } from '../policies/appends.ts'
 
 /** Lower bound of the limit on a produced batch's decompressed size. */
 const DECOMPRESSED_MIN = 64 * MiB
@@ -24,28 +23,6 @@ const ARCHIVED_LAG_MS = 7 * 86_400_000
 const REGISTRY_LAG_MS = 1_000
 
 const UPLOAD_LAG = 'tier.upload.max.lag.ms'
-
-/** Where a topic's new batches go. A link appends to its topics itself. */
-export function storageOf(image: ClusterImage, topic: TopicImage): Storage {
-  if (!mayHavePlaceholders(image, topic)) return 'disk'
-  return isDiskless(topic.configs) && writeRefusal(image, topic.id) === null ? 'bucket' : 'mixed'
-}
-
-/** The broker that serves a diskless partition in a zone. Without one there, it is the leader. */
-export function standInOf(
-  image: ClusterImage,
-  zone: string,
-  partition: PartitionImage,
-  canReach: (id: number) => boolean,
-): number {
-  const { leader, copyset, index } = partition
-  const isNear = (id: number): boolean =>
-    image.broker(id)?.rack === zone && !isBucketless(image, id) && canReach(id)
-  const replica = [leader, ...copyset].find(isNear)
-  if (replica !== undefined) return replica
-  const others = image.brokers().filter(({ id }) => isNear(id))
-  return others[index % others.length]?.id ?? leader
-}
 
 /** Whether every broker knows the archives of compacted topics. */
 export const archivesCompacted = (image: ClusterImage): boolean =>
@@ -133,27 +110,13 @@ export function topicRules(values: TopicSettings): TopicRules {
   }
 }
 
-/** The rules that a topic's role in a link adds. */
-function linkRules(image: ClusterImage, id: string): Pick<TopicRules, 'readOnly' | 'copied'> {
-  const role = roleOf(image, id)
-  const message = writeRefusal(image, id)
-  if (message === null) return { readOnly: undefined, copied: role?.parting }
-  const isDraining = role?.state === 'fenced' && role.isDraining === true
-  const readOnly = { code: ErrorCode.POLICY_VIOLATION, message, isCopy: isCopy(role), isDraining }
-  return { readOnly, copied: undefined }
-}
-
-const REGROWING = {
-  code: ErrorCode.NOT_ENOUGH_REPLICAS,
-  message: 'The topic was restored, and waits for its replicas',
-  isCopy: false,
-  isDraining: false,
-}
-
 /** The rules of a topic's leaders. New records must not get the offsets of archived ones. */
-export function rulesIn(image: ClusterImage, id: string, values: TopicSettings): TopicRules {
-  const rules = { ...topicRules(values), ...linkRules(image, id) }
-  if (regrowthOf(image).has(id)) return { ...rules, readOnly: rules.readOnly ?? REGROWING }
+export function rulesIn(
+  image: ClusterImage,
+  values: TopicSettings,
+  writes: WriteRules,
+): TopicRules {
+  const rules = { ...topicRules(values), readOnly: writes.readOnly, copied: writes.copied }
   const [store = MAIN_STORE] = values.stores
   if (rules.readOnly || !values.isArchiving || !storesAhead(image).includes(store)) return rules
   const message = `The store ${store} is ahead of this cluster's disks. ${AHEAD_ADVICE}`

@@ -1,16 +1,15 @@
-// The side of diskless topics that the request paths see. services/diskless/broker/ implements it, and loads
-// with a cluster's first such topic.
+// Where the bytes are. A topic's `Storage` may say that its records are remote: any broker then
+// uploads a client's batch, and the log gets only a placeholder (record/placeholder.ts). The
+// storage policy does those uploads, and turns placeholders into batches again.
 import { KafkaError } from '../../base/errors.ts'
-import type { PartitionImage, TopicImage } from '../../cluster/image.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Partition, Refusal } from '../../replication/partition.ts'
-import type { Identity } from '../../security/identity.ts'
+import type { RemoteBatches } from '../../replication/read/remote-batches.ts'
 import type { Manifest } from '../../tier/manifest/manifest.ts'
-import type { LossQuery, LossReport, Notices } from '../../wire/cluster-admin.ts'
-
-/** Where a topic's new batches go. A `mixed` topic stores them on disk, after placeholders. */
-export type Storage = 'disk' | 'mixed' | 'bucket'
+import type { RemoteSegments } from '../../tier/remote-segments.ts'
+import type { ClaimedStore } from '../../tier/tier-store.ts'
+import type { Client, Routes, Software } from './routes.ts'
 
 /** A client's batch on its way to the bucket. */
 export interface BucketWrite extends PartitionIdentity {
@@ -31,6 +30,12 @@ export interface Placed {
   readonly logStartOffset: number
 }
 
+/** A batch that was not acknowledged. */
+export interface Unplaced extends Required<Refusal> {
+  /** Whether it was refused only because an earlier batch of its producer is missing. */
+  readonly overtakes: boolean
+}
+
 /** The error of a batch that a rule has refused. */
 export class RefusedBatch extends KafkaError {
   readonly badRecordIndexes: readonly number[]
@@ -41,7 +46,7 @@ export class RefusedBatch extends KafkaError {
   }
 }
 
-/** Takes batches for any diskless partition, whichever broker leads it. */
+/** Takes batches for any partition with remote records, whichever broker leads it. */
 export interface BucketWriter {
   /** Resolves when a write should wait no longer for memory. Null means now. */
   room(): Promise<void> | null
@@ -54,27 +59,6 @@ export interface BucketWriter {
   write<T>(write: BucketWrite, commit: (placeholder: Uint8Array) => Promise<T>): Promise<T>
 }
 
-/** A Kafka client, as far as its route depends on it. */
-export interface Client {
-  readonly clientId: string
-  readonly identity: Identity
-}
-
-/** The library of a client, as its ApiVersions request has named it. */
-export interface Software {
-  readonly name: string
-  readonly version: string
-}
-
-/**
- * librdkafka 2.4 to 2.6 and its bindings accept another leader only with a higher epoch. A stand-in
- * changes without one, so such a client would wait for a stopped broker.
- */
-export const needsNewEpoch = (software: Software | undefined): boolean =>
-  /(?:rdkafka|confluent-kafka-(?:go|dotnet))[ -]v?2\.[4-6]\./.test(
-    `${software?.name} ${software?.version}`,
-  )
-
 /** The client of one Produce request. */
 export interface Sender extends Client {
   readonly software: Software
@@ -83,82 +67,42 @@ export interface Sender extends Client {
   readonly canReach: (id: number) => boolean
 }
 
-/** The diskless batches of one Produce request. */
+/** The uploads of one Produce request. */
 export interface BucketRequest {
-  /** Rejects with a KafkaError. */
-  write(write: BucketWrite, transactionalId: string | null): Promise<Placed>
+  write(write: BucketWrite, transactionalId: string | null): Promise<Placed | Unplaced>
   /** Call it once the whole request has its result. */
   end(): void
-}
-
-/** The reason for refusing a batch whose route is no longer that of its client. */
-export const REROUTED = 'Another broker serves this partition now: refresh the metadata'
-
-/** A ListOffsets or OffsetForLeaderEpoch query on one partition. */
-export interface OffsetQuery {
-  readonly topic: string
-  readonly index: number
-  readonly currentLeaderEpoch: number
-  /** A timestamp, or the leader epoch if `isEpoch`. */
-  readonly wanted: number
-  readonly isEpoch: boolean
-  readonly version: number
-  readonly isCommitted: boolean
-}
-
-/** The result of an OffsetQuery. */
-export interface OffsetAnswer {
-  readonly errorCode: number
-  readonly timestamp: number
-  readonly offset: number
-  readonly leaderEpoch: number
-}
-
-/** Lets a broker of a client's zone stand in for the leader of a diskless partition. */
-export interface ZoneRoutes {
-  /** The zone that the client names, or null. */
-  hintOf(client: Client): string | null
-  /** Like `hintOf`, but null while the client must talk to the real leaders. */
-  zoneOf(client: Client): string | null
-  /** The broker that a zone's clients get as the leader. `canReach` tests their listener. */
-  standIn(zone: string, partition: PartitionImage, canReach: (id: number) => boolean): number
-  /** Whether a topic has stand-ins. */
-  covers(topic: TopicImage | undefined): boolean
-  /**
-   * Sends the client to the real leaders if `isLasting`, or if this repeats for some seconds. With
-   * a `connection`, only the repetitions on that one count.
-   */
-  cannotServe(client: Client, isLasting: boolean, connection?: number): void
-  /** Asks the leader for a client with a zone. Returns null for any other client or topic. */
-  ask(client: Client, query: OffsetQuery): Promise<OffsetAnswer> | null
-  /** Whether the leader confirms that its log ends before offset `at`. */
-  isBeyondEnd(partition: PartitionIdentity, at: number): Promise<boolean>
-}
-
-/** The loaded parts. */
-export interface Diskless {
-  readonly writer: BucketWriter
-  readonly zones: ZoneRoutes
-  /** Exclusive end of the offsets that a restore from `store` would find, or 0 if unknown. */
-  orderedEnd(leader: Partition, store: string): number
-  /** Reads the packs of a partition that this broker leads. Rejects with a KafkaError. */
-  findLosses(query: LossQuery): Promise<LossReport>
-  /** Starts a Kafka client's request. `isAwaited` is false for acks=0. */
-  begin(sender: Sender, isAwaited: boolean): BucketRequest
-  /** The producers that their requests in flight have lately held back. */
-  slowProducers(): Notices['producers']
-  /** Shows an archive as it would be with the records that packs have beyond it. */
-  withTail(head: Manifest, store: ObjectStore): Promise<ArchiveView>
-}
-
-/** The parts before and after they have loaded. */
-export interface DisklessEntrance {
-  loaded(): Diskless | null
-  service(): Promise<Diskless>
 }
 
 /** A manifest, and a store from which its segments can be read. */
 export interface ArchiveView {
   readonly manifest: Manifest
   readonly store: ObjectStore
+}
+
+/** The part of a storage policy that loads with its first topic. */
+export interface RemoteStorage {
+  readonly writer: BucketWriter
+  readonly routes: Routes
+  /** Starts a Kafka client's request. `isAwaited` is false for acks=0. */
+  begin(sender: Sender, isAwaited: boolean): BucketRequest
+  /** Returns why a leader must not append a placeholder, or null. */
+  refusal(to: Partition, placeholder: Uint8Array): Refusal | null
+  /** Exclusive end of the offsets that `store` alone could bring back, or 0 if unknown. */
+  recoverableEnd(leader: Partition, store: string): number
+  /** Shows an archive as it would be with the remote records beyond its end. */
+  withTail(head: Manifest, store: ObjectStore): Promise<ArchiveView>
+}
+
+/** The keeper of remote records. */
+export interface StoragePolicy {
+  /** The sides that replicas and the tier use. */
+  readonly batches: RemoteBatches
+  readonly segments: RemoteSegments
+  loaded(): RemoteStorage | null
+  load(): Promise<RemoteStorage>
+  /** Whether the cluster has ever had a topic with remote records. */
+  isInUse(): boolean
+  /** Runs before this cluster takes a bucket that may hold another history's records. */
+  beforeTakeover(bucket: ClaimedStore, isAdopted: boolean): Promise<void>
 }

@@ -1,11 +1,12 @@
-// Connects a broker to its object stores. It runs the tier, cluster snapshots and moments, the
-// scrubber, intake drains and the cleanup of deleted topics.
+// Connects a broker to its object stores. It runs the tier, cluster snapshots, the scrubber,
+// intake drains and the cleanup of deleted topics.
 import { OperatingError } from '../../base/errors.ts'
 import { sameBucketless } from '../../cluster/decide/bucketless.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { rewindsOf } from '../../cluster/rewinds.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep, within } from '../../flow/backoff.ts'
+import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { SchemaBarrier, type SchemaBarrierDeps } from '../../services/schemas/broker/barrier.ts'
@@ -23,9 +24,8 @@ import type { Service } from '../assembly/services.ts'
 import type { DataDirectory } from '../data-directory.ts'
 import type { Comparison } from '../history/adoption-method.ts'
 import { History, noteAhead, type HistoryDeps } from '../history/history.ts'
-import type { MomentSources } from '../../services/restore/broker/moments/context.ts'
-import { Recorder } from '../../services/restore/broker/moments/recorder.ts'
 import type { Partitions } from '../partitions/partitions.ts'
+import type { Policies } from '../policies/policies.ts'
 import { pathMetrics } from '../telemetry/path-metrics.ts'
 import { BucketClaims } from './bucket-claims.ts'
 import { obeyClosure, recordClosure } from './closures.ts'
@@ -49,12 +49,36 @@ type Directory = Pick<DataDirectory, 'clusterId' | 'wasClean' | 'hadLife'>
 /** The ports of a broker that its tier uses. */
 export type TieringPorts = Omit<
   TierDeps,
-  'background' | 'barrier' | 'cache' | 'claim' | 'confirm' | 'generation' | 'hasPeers' | 'isBusy'
-> & { readonly member: TierMember }
+  | 'background'
+  | 'barrier'
+  | 'cache'
+  | 'claim'
+  | 'confirm'
+  | 'generation'
+  | 'hasPeers'
+  | 'isBusy'
+  | 'remote'
+> & { readonly member: TierMember; readonly policies: Policies }
+
+/** The claimed buckets of a broker. */
+export interface Buckets {
+  readonly stores: readonly ClaimedStore[]
+  readonly failureLog: FailureLog
+  /** The cluster's restore count, or null if not yet known. */
+  generation(): number | null
+}
+
+/** Creates a writer of the buckets that stops with the snapshots. `finish` runs beside the last. */
+export type SnapshotCompanion = (buckets: Buckets) => {
+  start(): void
+  close(): void
+  finish(): Promise<void>
+}
 
 /** The parts of a running broker that tiering uses. */
-export interface TieringSources extends Pick<SnapshotSources, 'security'>, MomentSources {
-  readonly log: IntakeDrainsDeps['log'] & MomentSources['log'] & SchemaBarrierDeps['log']
+export interface TieringSources extends SnapshotSources {
+  readonly companion: SnapshotCompanion
+  readonly log: IntakeDrainsDeps['log'] & SchemaBarrierDeps['log']
   readonly tables: IntakeDrainsDeps['tables']
   readonly compression: IntakeDrainsDeps['compression']
 }
@@ -73,8 +97,6 @@ export class Tiering {
   /** The Iceberg service sets it. It plans what an adoption does to the tables. */
   planTables: (ahead: readonly string[], replaced: readonly Comparison[]) => Promise<TablePlan[]> =
     () => Promise.resolve([])
-  /** The service of diskless topics sets it. */
-  beforeTakeover: HistoryDeps['beforeTakeover'] = () => Promise.resolve()
   /** By store name. The default store has none, because a copy of the disk includes it. */
   readonly histories: ReadonlyMap<string, History>
   readonly #ports: TieringPorts
@@ -85,7 +107,7 @@ export class Tiering {
   readonly #removed: ReadonlyMap<string, RemovedTopics>
   #scrubber: Scrubber | null = null
   readonly #snapshots: readonly Snapshots[]
-  #recorder: Recorder | null = null
+  #companion: ReturnType<SnapshotCompanion> | null = null
   #intake: IntakeDrains | null = null
   #hints: readonly ReadHints[] = []
   #sharing: readonly StoreSharing[] = []
@@ -102,7 +124,7 @@ export class Tiering {
     background: TierDeps['background'],
     cache: BlockCache,
   ) {
-    const { stores, disk, clock, crypto, telemetry, member } = ports
+    const { stores, disk, clock, crypto, telemetry, member, policies } = ports
     const values = settings.broker
     const busy = producerActivity(telemetry)
     this.#ports = ports
@@ -124,6 +146,7 @@ export class Tiering {
         claim: (store, name) => this.#claim(store, name),
         confirm: (store, name) => this.#confirm(store, name),
         barrier: (store, topicId) => this.schemasArchived(store, topicId),
+        remote: () => policies.storage.segments,
         isBusy: () => busy(clock.monotonicMs()),
         generation: () => this.#claims.generation,
         hasPeers: () => hasPeers(member),
@@ -137,7 +160,8 @@ export class Tiering {
       },
     )
     const life = (): Promise<string | null> => this.#claims.life()
-    const beforeTakeover: HistoryDeps['beforeTakeover'] = (...call) => this.beforeTakeover(...call)
+    const beforeTakeover: HistoryDeps['beforeTakeover'] = (...call) =>
+      policies.storage.beforeTakeover(...call)
     const own = {
       clock,
       crypto,
@@ -186,9 +210,9 @@ export class Tiering {
    */
   service(partitions: Partitions, sources: TieringSources): Service {
     const finish = (): Promise<unknown> =>
-      Promise.all([this.#recorder?.finish(), ...this.#hints.map((each) => each.flush())])
+      Promise.all([this.#companion?.finish(), ...this.#hints.map((each) => each.flush())])
     const close = async (isClean: boolean): Promise<void> => {
-      this.#recorder?.close()
+      this.#companion?.close()
       await Promise.all(
         this.#snapshots.map((each, i) => each.close(isClean, i === 0 ? finish : undefined)),
       )
@@ -210,18 +234,10 @@ export class Tiering {
     this.#startSharing(partitions)
     this.#startBarriers(sources)
     for (const each of this.#snapshots) each.start(sources)
-    this.#recorder = new Recorder({
-      ...sources,
-      ports: this.#ports,
-      member,
-      settings: this.#settings,
-      partitions,
-      stores: this.tier.stores,
-      failureLog: this.tier.failureLog,
-      generation: () => this.#claims.generation,
-      background: this.#background,
-    })
-    this.#recorder.start()
+    const { stores, failureLog } = this.tier
+    const generation = (): number | null => this.#claims.generation
+    this.#companion = sources.companion({ stores, failureLog, generation })
+    this.#companion.start()
     registerCosts(this.#ports.telemetry, {
       stores: this.tier.stores,
       image: () => member.image(),

@@ -7,6 +7,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import type { Doubt } from '../../services/diskless/core/proof.ts'
 import { errorOutcome, type ControllerPolicy, type Outcome } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
+import { writeRefusal } from '../links/state.ts'
 import type { MetadataRecord } from '../records.ts'
 import { SCHEMAS_TOPIC } from '../topic-name.ts'
 import { CONSISTENCY_LEVEL, TABLE_FEATURE, firstUseFault, hasLevel } from './features.ts'
@@ -20,7 +21,7 @@ export const ERA_PROPERTY = 'diskless.era'
 /** The property with the era below which the collector may have deleted packs. It only rises. */
 export const FLOOR_PROPERTY = 'diskless.floor'
 
-/** The property with the eras that another history may have used. See services/diskless/core/proof.ts. */
+/** The property with the eras that another history may have used. See `Doubt`. */
 export const DOUBTS_PROPERTY = 'diskless.doubts'
 /** Ids share 256 of these properties, so the metadata stays bounded and may forget a deletion. */
 const DELETED = 'diskless.deleted.'
@@ -63,6 +64,15 @@ export const isDiskless = (configs: ConfigMap): boolean => configs.get(MODE)?.tr
 export const mayHavePlaceholders = (image: ClusterImage, topic: TopicImage | undefined): boolean =>
   topic !== undefined &&
   (isDiskless(topic.configs) || image.property(markOf(topic.id)) !== undefined)
+
+/** Where a topic's new batches go. A `mixed` topic stores them on disk, after placeholders. */
+export type Storage = 'disk' | 'mixed' | 'bucket'
+
+/** A topic that refuses clients uploads nothing, because a link appends to it directly. */
+export function storageOf(image: ClusterImage, topic: TopicImage): Storage {
+  if (!mayHavePlaceholders(image, topic)) return 'disk'
+  return isDiskless(topic.configs) && writeRefusal(image, topic.id) === null ? 'bucket' : 'mixed'
+}
 
 /** The records with which a restored cluster goes on. It has no placeholders, and new eras. */
 export const restoredModeRecords = (before: ClusterImage): MetadataRecord[] =>

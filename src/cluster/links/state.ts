@@ -1,4 +1,4 @@
-// The metadata of links between clusters (src/services/links). It is stored as JSON (json-values.ts).
+// The metadata of links between clusters (src/services/links). It is JSON (json-values.ts).
 // A topic that a link has touched has a role:
 //
 //   in the target:  mirror ──failover, promote──▶ frozen ──▶ writable

@@ -65,7 +65,7 @@ export interface LogSettings {
   readonly flushMs: number
   readonly flushBytes: number
   readonly producerExpirationMs: number
-  /** Whether the topic is diskless or has ever been. */
+  /** Whether the topic's records are remote or have ever been. See record/placeholder.ts. */
   readonly mayHavePlaceholders?: boolean
 }
 

@@ -31,7 +31,6 @@ import type {
   ReadOutcome,
   TimestampHit,
 } from '../partition.ts'
-import { readReal } from '../../services/diskless/core/real-reader.ts'
 import { TrafficMeter } from '../traffic-meter.ts'
 
 /** Readable bytes reported for an archived offset. It satisfies any fetch's `min_bytes`. */
@@ -47,7 +46,7 @@ export class PartitionView {
   tier: PartitionTier | null = null
   /** Resolves once `tier` is set. Null unless an archive is being opened. */
   tierOpening: Promise<void> | null = null
-  /** The archive as a follower of a diskless topic reads it. */
+  /** The archive as a follower with placeholders reads it. */
   #followed: { readonly epoch: number; readonly tier: Promise<PartitionTier | null> } | null = null
   readonly #host: ReplicaHost
   readonly #store: LogStore
@@ -205,8 +204,8 @@ export class PartitionView {
     )
   }
 
-  /** Whether the records at `from` may be in packs, so that a read may wait for a store. */
-  isPacked(from: number): boolean {
+  /** Whether the records at `from` may be remote, so that a read may wait for a store. */
+  isRemote(from: number): boolean {
     return from < this.#highWatermark && this.#reader.segmentOf(offset(from)).packed !== undefined
   }
 
@@ -214,10 +213,10 @@ export class PartitionView {
   #readerAt(from: Offset): BatchReader {
     const { log } = this
     const mayReach = log.settings.mayHavePlaceholders === true && from < log.active.base
-    if (!mayReach && !this.isPacked(from)) return this.#reader
+    if (!mayReach && !this.isRemote(from)) return this.#reader
     const archive = (): Promise<PartitionTier | null> => this.#openArchive()
-    const places = { log, reader: this.#reader, packs: this.#host.packs, archive }
-    return { read: (at, limits) => readReal(places, at, limits) }
+    const places = { log, reader: this.#reader, archive }
+    return { read: (at, limits) => this.#host.remote.read(places, at, limits) }
   }
 
   async #openArchive(): Promise<PartitionTier | null> {

@@ -23,6 +23,7 @@ import {
   type LinksResponse,
 } from '../../wire/links.ts'
 import { RUN_TASK, type LinkNeeds } from './broker/context.ts'
+import { LINK_WRITES, linkHold } from './broker/policies.ts'
 import type * as loaded from './broker/service.ts'
 
 const code = lazy(() => import('./broker/service.ts'))
@@ -65,6 +66,8 @@ export const linkService: Declaration<LinkParts, LinkNeeds> = {
       open: ({ LinkService }) => new LinkService(broker),
       isNeeded: () => linksOf(broker.member.image()).size > 0,
     })
+    broker.policies.addWritePolicy(LINK_WRITES)
+    broker.policies.addHold(linkHold(broker, links.loaded))
     // A leader hands over only once its followers have caught up, so the appends end first.
     return { links: broker.services.add({ ...links, leave: links.close }) }
   },

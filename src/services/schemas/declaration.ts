@@ -5,9 +5,9 @@
 // (broker/service.ts). core/registry/ parses the schema, checks it against the subject's earlier
 // versions and gives it an id. The response waits until the record is durable. broker/payloads/
 // then uses the schema to validate appends, and to convert records from and to JSON.
-import type { AppendCheck } from '../../broker/append/admission.ts'
 import type { Declaration, Shared } from '../../broker/assembly/declaration.ts'
 import { onDemand } from '../../broker/assembly/on-demand.ts'
+import type { AppendCheck } from '../../broker/policies/appends.ts'
 import { REGISTRY_OWNED } from '../../cluster/decide/internal-topics.ts'
 import { SCHEMAS_TOPIC } from '../../cluster/topic-name.ts'
 import { lazy } from '../../flow/lazy.ts'
@@ -54,12 +54,7 @@ function openRegistry(deps: Shared): SchemaParts['schemas'] {
     isNeeded: isOwned,
   })
   const { find, ...methods } = registry.methods('find', 'forwarded', 'serve', 'revision')
-  const protect = (): void => {
-    const { checks } = partitions.admission
-    if (isOwned() === checks.includes(READ_ONLY)) return
-    if (isOwned()) checks.push(READ_ONLY)
-    else checks.splice(checks.indexOf(READ_ONLY), 1)
-  }
+  const protect = (): void => partitions.policies.setCheck(READ_ONLY, isOwned())
   deps.services.add({ start: protect, onMetadata: protect })
   deps.services.add(registry)
   return {

@@ -6,9 +6,9 @@
 // (core/decide.ts) and appends the record. The response waits for the commit. A get waits until
 // the index has applied all that was committed before (broker/applier.ts), and then reads it.
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { AppendCheck } from '../../broker/append/admission.ts'
 import type { Declaration } from '../../broker/assembly/declaration.ts'
 import { onDemand, type OnDemand } from '../../broker/assembly/on-demand.ts'
+import type { AppendCheck } from '../../broker/policies/appends.ts'
 import type { ScrubDeps } from '../../broker/scrub/scrub.ts'
 import { lazy } from '../../flow/lazy.ts'
 import type { Appended } from '../../ports/upstream.ts'
@@ -40,7 +40,7 @@ export const tableService: Declaration<{ readonly tables: BrokerTables }, Transa
 }
 
 function openTables(deps: TablesDeps): BrokerTables {
-  const { member, settings, supervisor, partitions } = deps
+  const { member, settings, supervisor, policies } = deps
   const isTable = (id: string): boolean => {
     const configs = member.image().topicById(id)?.configs
     return configs?.has('table.enable') === true && settings.topic(configs).table !== null
@@ -63,7 +63,7 @@ function openTables(deps: TablesDeps): BrokerTables {
   const tables = onDemand(supervisor, {
     name: 'tables',
     code() {
-      partitions.admission.checks.push(check)
+      policies.setCheck(check, true)
       return code()
     },
     open: ({ TableService }) => new TableService(deps),
@@ -75,10 +75,12 @@ function openTables(deps: TablesDeps): BrokerTables {
     if ((await deps.ports.hasTableIndexes?.()) === true)
       (await tables.service()).replicas.deleteOrphans()
   }
-  partitions.tombstonesNeededFrom = ({ identity: { topicId, index: partition } }) =>
-    isTable(topicId)
-      ? (tables.loaded()?.replicas.find({ topicId, partition })?.applier.purgeLimit ?? 0)
-      : Infinity
+  policies.addHold({
+    purgeLimit: ({ identity: { topicId, index: partition } }) =>
+      isTable(topicId)
+        ? (tables.loaded()?.replicas.find({ topicId, partition })?.applier.purgeLimit ?? 0)
+        : Infinity,
+  })
   return {
     ...tables,
     ...tables.methods('describe', 'get', 'write', 'history', 'scan', 'query', 'count'),

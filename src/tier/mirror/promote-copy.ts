@@ -54,7 +54,7 @@ export async function promoteCopy(
   }
   if (tierStore.hold !== null || !(await tierStore.confirm()))
     throw new OperatingError('retry', `${prefix} yet: ${tierStore.hold ?? 'it is not claimed'}`)
-  const floor = context.diskless?.packs().floor?.() ?? 0
+  const floor = context.remote?.segments().floor() ?? 0
   const archived = { ...own, floor, generation: context.generation() }
   await archive.refresh()
   const head = await archive.change((copy) =>

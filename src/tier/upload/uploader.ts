@@ -25,11 +25,10 @@ import { planUpload, type UploadPlan } from './plan.ts'
 import { putSegment, type PutDeps } from './put-object.ts'
 import { SegmentObject } from './segment-object.ts'
 import type { TierContext } from '../tier-context.ts'
-import { lazy } from '../../flow/lazy.ts'
 import type { SegmentSource } from '../../log/segment/sealed-segment.ts'
 
 /** Dependencies of Uploader. */
-export interface UploaderDeps extends PutDeps, Pick<TierContext, 'diskless'> {
+export interface UploaderDeps extends PutDeps, Pick<TierContext, 'remote'> {
   readonly disk: Disk
   readonly pages: PageCache
   /** Upload buffer pool, shared by all partitions. */
@@ -50,8 +49,6 @@ export interface Uploaded {
 const CONCURRENCY = 4
 /** Maximum number of segments per step. */
 const SEGMENTS_PER_STEP = 16
-
-const expansion = lazy(() => import('../../services/diskless/core/expanded-file.ts'))
 
 type Use<T> = (object: SegmentObject) => Promise<T>
 
@@ -157,7 +154,7 @@ export class Uploader {
     }
     if (uploaded.length > 0) await this.#commit(uploaded)
     for (const failure of failures) {
-      // A successor may have archived these records, and their packs are then gone.
+      // A successor may have archived these records, and their remote copy is then gone.
       if (failure instanceof OperatingError && failure.kind === 'absent')
         await this.#archive.confirm()
       throw failure
@@ -197,21 +194,18 @@ export class Uploader {
     }
   }
 
-  /** Verifies the placeholders first, so that damage of the file is told from that of a pack. */
+  /** Verifies the placeholders first, so that damage of the file is told from remote damage. */
   #useExpanded<T>(segment: Segment, from: Offset, use: Use<T>): Promise<T | null> {
-    const { crypto, memory, pace, diskless } = this.#deps
-    const { packs, slots } = must(diskless, 'A log with placeholders has packs')
+    const { crypto, memory, pace } = this.#deps
+    const remote = must(this.#deps.remote, 'Placeholders have remote records')
     const useReal = async (stored: SegmentObject, file: SegmentSource): Promise<T> => {
       await stored.complete()
-      const { expandedFile } = await expansion()
-      const { topicId } = this.#log.identity
       const { manifest } = this.#archive
       const isNew = manifest !== null && from >= archiveEnd(manifest)
-      const revival = isNew ? packs().revivalOf?.(this.#log, segment) : null
-      const real = await expandedFile({ crypto, packs: packs() }, file, { topicId, from }, revival)
+      const real = await remote.segments().expand(file, { log: this.#log, segment, from, isNew })
       return use(await SegmentObject.open(crypto, real, { memory, pace }))
     }
-    return slots.with(1, () => {
+    return remote.slots.with(1, () => {
       this.#deps.permit?.check()
       return this.#use(segment, useReal)
     })

@@ -12,7 +12,10 @@ test('a write that waits for its leader does not keep the frame of its request',
   withFixture(
     { configs: { 'max.message.bytes': '8000000' } },
     async ({ cluster, client, topic }) => {
-      const { writer } = must(cluster.machine(2).broker.partitions.diskless?.loaded(), 'A service')
+      const { writer } = must(
+        cluster.machine(2).broker.partitions.policies.storage.loaded(),
+        'A service',
+      )
       const write = writer.write.bind(writer)
       const frames: WeakRef<object>[] = []
       const leader = Promise.withResolvers<void>()

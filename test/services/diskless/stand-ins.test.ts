@@ -137,7 +137,7 @@ test('one pack spans more than 2³¹ offsets, and is archived (AutoMQ 3339)', ()
   withFixture({ brokers: 1, replicas: 1, configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
     const { partitions, log } = cluster.machine(1).broker
-    const { writer } = must(partitions.diskless?.loaded(), 'The service runs')
+    const { writer } = must(partitions.policies.storage.loaded(), 'The service runs')
     const batchView = encodeBatch([{ key: 'k', value: 'v' }], cluster.clock.wallMs())
     const write = { ...topic, index: 0, batchView, version: 13, deadlineMs: Infinity }
     // No client may send such a batch.

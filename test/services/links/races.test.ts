@@ -106,7 +106,9 @@ test('A reversal reports the records that it has saved after a late compaction',
     await end(west, 'failover')
     const { member, partitions } = brokerOf(east)
     let limit = 0
-    partitions.revocableFrom = () => limit
+    const { policies } = partitions
+    const heldFrom = policies.heldFrom.bind(policies)
+    policies.heldFrom = (kind, one) => (kind === 'compactionLimit' ? limit : heldFrom(kind, one))
     for (const value of ['a', 'a', 'b', 'c'])
       await produce(east, 'orders', [value]).then(() => east.sleep(200))
     const alterLink = member.controller.alterLink.bind(member.controller)

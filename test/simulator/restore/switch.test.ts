@@ -30,7 +30,7 @@ test.for([
   ['A running', 'services/restore/broker/founding', 'await isSilent(ports, options)', 'true'],
   ['A cluster that archives', 'services/restore/broker/founding', '!before.has(commit)', 'false'],
   ['Only a store', 'broker/history/history', 'ids.includes(this.#storeId)', 'ids.length > 0'],
-  ['Blank', 'broker/partitions/topic-rules', 'regrowthOf(image).has(id)', 'false'],
+  ['Blank', 'services/restore/declaration', 'regrowthOf(image).has(topicId)', 'false'],
   ['Brokers of', 'peer/handshake', 'own !== other', 'false'],
   ['An unreachable', 'broker/tier/store-sharing', 'bucket.release(error)', 'this.#report(error)'],
 ] as const)('The story "%s" finds a bug in %s', async ([start, file, find, replace]) => {

@@ -10,7 +10,6 @@ import type { Transactions } from '../../../services/transactions/broker/transac
 import type { Input, Schema } from '../../../wire/schema.ts'
 import type { AdminDeps } from '../../admin/actor.ts'
 import { adminFor, type Admin } from '../../admin/admin.ts'
-import type { ZoneRoutes } from '../../policies/storage.ts'
 import type { ClientMetrics } from '../../client-metrics/client-metrics.ts'
 import type { ApiRange, ServedApi } from '../../kafka/dispatch.ts'
 import { serve } from '../../kafka/dispatch.ts'
@@ -19,6 +18,7 @@ import type { FeatureGates } from '../../metadata/feature-gates.ts'
 import type { Isolation } from '../../metadata/isolation.ts'
 import type { ProducerIds } from '../../metadata/producer-ids.ts'
 import type { TopicCreator } from '../../metadata/topic-creator.ts'
+import type { Routes } from '../../policies/routes.ts'
 import { perResource, type AccessRule, type DeclaredApi } from './access-rule.ts'
 import type { Handler, HandlerContext } from './handler.ts'
 
@@ -33,7 +33,7 @@ export interface ApiDeps extends AdminDeps {
   readonly producerIds: ProducerIds
   readonly failovers: Failovers
   readonly isolation: () => Isolation | null
-  readonly zones: () => ZoneRoutes | null
+  readonly routes: () => Routes | null
   readonly gates: FeatureGates
   readonly creator: TopicCreator
   /** Supervises work that outlasts its request. A failure is logged under `name`. */

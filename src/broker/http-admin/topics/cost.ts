@@ -2,10 +2,10 @@
 // metadata gives the zones.
 import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
+import { standInOf } from '../../../cluster/placement/stand-in.ts'
 import type { TopicCost } from '../../../ports/admin/topics.ts'
 import { compareModes, type Rates, type Workload } from '../../../tier/cost/modes.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
-import { standInOf } from '../../partitions/topic-rules.ts'
 import { task, type Reach, type Scope, type Task } from '../call.ts'
 
 type Written = Rates & { readonly topicId: string; readonly index: number }

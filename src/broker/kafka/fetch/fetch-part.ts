@@ -1,9 +1,30 @@
-// One partition of a fetch, and the checks of its position that precede the read.
+// The parameters of a fetch and the state of each of its partitions, with the checks of a position
+// that precede the read.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { leaderEpoch } from '../../../base/units.ts'
 import type { PartitionView } from '../../../replication/read/partition-view.ts'
 import type { Isolation, ReadOutcome } from '../../../replication/partition.ts'
 import type { FetchPartition } from '../../../wire/messages/01-fetch.ts'
+import type { Client } from '../../policies/routes.ts'
+
+/** First version that names topics by their ids. */
+export const FIRST_TOPIC_ID = 13
+
+/** Request-wide fetch parameters. */
+export interface FetchLimits {
+  readonly version: number
+  readonly isolation: Isolation
+  readonly minBytes: number
+  readonly maxBytes: number
+  readonly maxWaitMs: number
+  /** The client's rack, or ''. */
+  readonly rack: string
+  readonly client: Client
+  /** The request has a replica id. As in Kafka, it then needs ClusterAction instead of Read. */
+  readonly isReplica: boolean
+  /** The client inspects this replica, whether or not it leads. It needs Read, like a consumer. */
+  readonly isDebugging: boolean
+}
 
 /** A partition and the position that the client asks for. */
 export interface FetchTarget extends FetchPartition {
@@ -67,12 +88,12 @@ export const isSegmentBehind = (
   return last !== undefined && from < last.base
 }
 
-/** Returns true if the fetch offset exists only in the archive or in packs. */
+/** Returns true if the records at the fetch offset are not on this disk. */
 export const isArchived = ({ view, offset: at, code, diverging }: PartitionFetch): boolean =>
   view !== null &&
   code === 0 &&
   diverging === null &&
-  (at < view.log.localStart || view.isPacked(at))
+  (at < view.log.localStart || view.isRemote(at))
 
 /** Returns true if the partition's response needs no read. */
 export const isDecided = ({ code, diverging, readReplica }: PartitionFetch): boolean =>

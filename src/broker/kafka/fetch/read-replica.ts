@@ -21,7 +21,7 @@ export function preferredReplica(
     isInRack(placement.leader)
   )
     return -1
-  // Only a diskless topic's followers read the archive. A new one has only what was not archived.
+  // Only followers with placeholders read the archive. A new one has only what was not archived.
   const archivedEnd = view.tier === null ? 0 : (view.tier.archivedEnd ?? log.active.base)
   if (from < Math.max(archivedEnd, log.localStart) && !log.settings.mayHavePlaceholders) return -1
   const canServe = (id: number): boolean =>

@@ -1,11 +1,11 @@
 // Applies the rules that need a batch's records, before its upload. The leader sees only the
 // header, and checks the producer and its transaction afterwards.
 import { ErrorCode } from '../../../base/error-codes.ts'
+import type { Recipient } from '../../../broker/policies/appends.ts'
 import { recompress } from '../../../record/builder.ts'
 import { setMaxTimestamp } from '../../../record/header.ts'
 import { BatchVerdict, validateBatch } from '../../../record/validate.ts'
 import type { Refusal } from '../../../replication/partition.ts'
-import type { Recipient } from '../../../broker/append/admission.ts'
 import { isCompressed } from '../../../broker/append/prevalidator.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 
@@ -19,7 +19,7 @@ const TOO_LARGE: Refusal = {
 
 /** Checks a batch, which it may change. Returns a promise if a thread or a registry takes part. */
 export function checkBatch(
-  { partitions: { admission }, ports }: Pick<Shared, 'partitions' | 'ports'>,
+  { partitions: { admission, policies }, ports }: Pick<Shared, 'partitions' | 'ports'>,
   to: Recipient,
   batch: Uint8Array,
   produceVersion: number,
@@ -39,7 +39,7 @@ export function checkBatch(
     if (verdict.maxTimestampDiffers) setMaxTimestamp(stored, 0, verdict.maxTimestamp)
     return stored.length > rules.maxBytes ? TOO_LARGE : stored
   }
-  const inspections = admission.checks.flatMap((check) => check.inspect?.(to, batch) ?? [])
+  const inspections = policies.checks.flatMap((check) => check.inspect?.(to, batch) ?? [])
   if (inspections.length === 0 && !ahead?.done) return finish()
   return Promise.all([Promise.all(inspections), ahead?.done]).then(
     ([refusals]) => refusals.find((refusal) => refusal !== null) ?? finish(),

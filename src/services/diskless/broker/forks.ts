@@ -1,5 +1,5 @@
 // Keeps the packs that another history may have acknowledged, and brings their records back where
-// the bucket has their order. services/diskless/core/proof.ts has the rule.
+// the bucket has their order. core/proof.ts has the rule.
 import { Cache } from '../../../base/collections/cache.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import * as mode from '../../../cluster/decide/storage-mode.ts'
@@ -97,7 +97,7 @@ export class Forks {
     if (manifest !== head && supersedes(manifest, log)) await tails.archive(head.generation)
   }
 
-  /** See `Diskless.withTail`. */
+  /** See `RemoteStorage.withTail`. */
   async withTail(head: Manifest, store: ObjectStore): Promise<ArchiveView> {
     const { manifest, tails } = await this.#preview(head, store)
     return { manifest, store: tails.view }

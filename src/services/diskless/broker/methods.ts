@@ -1,5 +1,6 @@
 // The calls between brokers for diskless topics. Only ReadPack carries records, and it stays within
 // a zone.
+import type { OffsetAnswer, OffsetQuery } from '../../../broker/policies/routes.ts'
 import type { PartitionIdentity } from '../../../log/store/log-host.ts'
 import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
@@ -7,7 +8,7 @@ import type { Need } from '../core/eras.ts'
 import type { Reading, Span } from '../core/pack.ts'
 import type { Epochs } from '../../../tier/manifest/departure.ts'
 import type { Field } from '../../../wire/schema.ts'
-import type { OffsetAnswer, OffsetQuery, Placed } from '../../../broker/policies/storage.ts'
+import type { Placed } from '../../../broker/policies/storage.ts'
 
 const TOPIC_ID: Field = ['topicId', 'uuid']
 const list = (name: string, ...fields: Field[]): Field => [name, '[]struct', { fields }]
@@ -39,9 +40,6 @@ export interface Ticket {
   /** The last leader epoch that may append the batch. */
   readonly epochMax: number
 }
-
-/** The message of a broker that does not lead. It proves that nothing was appended. */
-export const NOT_LED = 'The leader is changing: retry'
 
 /** The outcome of one placeholder. */
 export interface Placement extends Placed {

@@ -1,7 +1,7 @@
 // Writes the order of this broker's diskless partitions to one store, so that a restore finds the
 // records that are not archived yet. A round writes one object for all partitions, or none if they
 // are idle. Each leader epoch starts at the end of the store's archive, so it needs no other's
-// objects. services/diskless/core/order.ts has the format, and collection/ deletes the objects.
+// objects. core/order.ts has the format, and collection/ deletes the objects.
 //
 // A store may lack a pack: it has missed an upload, or the topic's stores have changed. A
 // partition's primary store then gets the pack from another. In a mirror the order ends before that

@@ -5,24 +5,18 @@
 // Nothing is repeated here. The client gets a retriable error, and its sequence number decides.
 // clients/placeholder-queue.ts repeats for clients that have none.
 import { concatBytes } from '../../../base/bytes.ts'
-import { ErrorCode, errorName } from '../../../base/error-codes.ts'
+import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { failureOf } from '../../../peer/calls.ts'
 import { PLACEHOLDER_BYTES } from '../../../record/placeholder.ts'
-import type { Partition } from '../../../replication/partition.ts'
-import { OVERTAKES } from '../../../broker/append/admission.ts'
-import { REROUTED, type Placed } from '../../../broker/policies/storage.ts'
+import type { Partition, Refusal } from '../../../replication/partition.ts'
+import type { Placed } from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { RouteOrder } from './clients/route-order.ts'
-import {
-  APPEND_PLACEHOLDERS,
-  NOT_LED,
-  type Origin,
-  type Placement,
-  type Ticket,
-} from './methods.ts'
+import { APPEND_PLACEHOLDERS, type Origin, type Placement, type Ticket } from './methods.ts'
 import type { Predecessors } from './predecessors.ts'
+import { REFUSALS, errorOf } from './refusals.ts'
 
 /** The time for the leader's checks and its write quorum, and for the whole call. */
 const APPEND_MS = 10_000
@@ -43,6 +37,9 @@ interface Call {
 const failed = (code: number, message: string | null = null): Placement => {
   return { code, message: message ?? '', baseOffset: -1, logAppendTimeMs: -1, logStartOffset: 0 }
 }
+
+const refused = ({ code, message }: Refusal): Promise<Placement> =>
+  Promise.resolve(failed(code, message))
 
 /** Both sides of the relay on one broker. */
 export class Relay {
@@ -129,7 +126,7 @@ export class Relay {
       for (const [i, { outcome }] of entries.entries()) {
         const { code, message, ...placed } = results[i] ?? failure
         if (code === 0) outcome.resolve(placed)
-        else outcome.reject(new KafkaError(code, message || errorName(code)))
+        else outcome.reject(errorOf(code, message))
       }
     }
   }
@@ -183,13 +180,11 @@ export class Relay {
   #appendNow(origin: Origin, entry: Entry, deadlineMs: number): Promise<Placement> {
     const { partitions } = this.#broker
     const leader = partitions.get(origin.topicId, entry.index)
-    if (leader === undefined)
-      return Promise.resolve(failed(ErrorCode.NOT_LEADER_OR_FOLLOWER, NOT_LED))
+    if (leader === undefined) return refused(REFUSALS.notLed)
     if (partitions.store.pressed) return Promise.resolve(failed(ErrorCode.REQUEST_TIMED_OUT))
-    if (this.#predecessors.isAwaited(leader, entry.placeholder))
-      return Promise.resolve(failed(OVERTAKES.code, OVERTAKES.message))
+    if (this.#predecessors.isAwaited(leader, entry.placeholder)) return refused(REFUSALS.overtakes)
     if (entry.ticket !== undefined && !this.#routes.admits(leader, entry.ticket))
-      return Promise.resolve(failed(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
+      return refused(REFUSALS.rerouted)
     return this.#appendTo(leader, origin, entry.placeholder, deadlineMs)
   }
 
@@ -201,7 +196,7 @@ export class Relay {
   ): Promise<Placement> {
     const { admission } = this.#broker.partitions
     const outcome = admission.appendPlaceholder(leader, batchView, version, transactionalId)
-    if (outcome.code !== 0) return Promise.resolve(failed(outcome.code, outcome.message))
+    if (outcome.code !== 0) return refused(outcome)
     const { baseOffset, logAppendTimeMs } = outcome
     const placed = { baseOffset, logAppendTimeMs, logStartOffset: leader.log.logStart }
     return new Promise((resolve) => {

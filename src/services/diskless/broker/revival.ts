@@ -1,6 +1,6 @@
-// Finds the segments that may hold discarded placeholders (services/diskless/core/discarded.ts). Two facts
-// must agree: the collector has passed the segment, and an election may have lost records since it
-// was written. A pack that the store has lost meets neither, and is never skipped.
+// Finds the segments that may hold discarded placeholders (core/discarded.ts). Two facts must
+// agree: the collector has passed the segment, and an election may have lost records since it was
+// written. A pack that the store has lost meets neither, and is never skipped.
 import { floorIn } from '../../../cluster/decide/storage-mode.ts'
 import type { PartitionLog } from '../../../log/partition/partition-log.ts'
 import type { Segment } from '../../../log/segment/segment.ts'
@@ -8,7 +8,7 @@ import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
 import type { Revival } from '../core/pack.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 
-/** See `PackSource.revivalOf`. */
+/** Returns null unless an election may have brought back batches of an unarchived segment. */
 export function revivalOf(broker: Shared, log: PartitionLog, segment: Segment): Revival | null {
   if (segment.packed === undefined) return null
   const floor = floorIn(broker.member.image())

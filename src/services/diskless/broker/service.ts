@@ -1,5 +1,6 @@
 // Joins the parts of diskless topics in one broker.
 import { ErrorCode } from '../../../base/error-codes.ts'
+import { KafkaError } from '../../../base/errors.ts'
 import { sameBucketless } from '../../../cluster/decide/bucketless.ts'
 import { eraIn, mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
@@ -11,12 +12,14 @@ import { oldestAccepted } from '../core/eras.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { rollDelayMs } from '../../../tier/upload/roller.ts'
 import type { LossQuery, LossReport, Notices } from '../../../wire/cluster-admin.ts'
-import type {
-  ArchiveView,
-  BucketRequest,
-  Diskless,
-  Placed,
-  Sender,
+import {
+  type ArchiveView,
+  type BucketRequest,
+  type Placed,
+  type Sender,
+  RefusedBatch,
+  type RemoteStorage,
+  type Unplaced,
 } from '../../../broker/policies/storage.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { BucketAccess } from './clients/bucket-access.ts'
@@ -30,6 +33,7 @@ import type { Ticket } from './methods.ts'
 import { PackCache } from './pack-cache.ts'
 import { PackStores } from './pack-stores.ts'
 import { Predecessors } from './predecessors.ts'
+import { isRefusal } from './refusals.ts'
 import { Relay } from './relay.ts'
 import { Writer } from './writer.ts'
 import { Zones } from './zones.ts'
@@ -38,6 +42,20 @@ import { Zones } from './zones.ts'
 const OUTDATED: Refusal = {
   code: ErrorCode.KAFKA_STORAGE_ERROR,
   message: 'The upload took longer than diskless.collect.interval.ms, or metadata lags: retry',
+}
+
+const UNKNOWN_OUTCOME = { code: ErrorCode.REQUEST_TIMED_OUT, message: null }
+/** The errors of a broker that cannot reach the leader or the store. */
+const UNREACHED: readonly number[] = [
+  ErrorCode.NOT_LEADER_OR_FOLLOWER,
+  ErrorCode.REQUEST_TIMED_OUT,
+  ErrorCode.KAFKA_STORAGE_ERROR,
+]
+
+function unplaced(error: unknown): Unplaced {
+  const { code, message } = error instanceof KafkaError ? error : UNKNOWN_OUTCOME
+  const badRecordIndexes = error instanceof RefusedBatch ? error.badRecordIndexes : []
+  return { code, message, badRecordIndexes, overtakes: isRefusal(error, 'overtakes') }
 }
 
 /** The rounds of the collector that an archived pack may outlive. */
@@ -51,18 +69,18 @@ function packAgeLimitMs({ partitions, settings }: Shared): number {
 }
 
 /** The diskless topics of one broker. */
-export class DisklessService implements Diskless {
+export class DisklessService implements RemoteStorage {
   readonly packs: PackCache
   readonly writer: Writer
-  readonly zones: Zones
+  readonly routes: Zones
   readonly forks: Forks
   readonly #broker: Shared
   readonly #stores: PackStores
   readonly #access: BucketAccess
-  readonly #routes: RouteOrder
+  readonly #routeOrder: RouteOrder
   readonly #relay: Relay
   readonly #slow: SlowProducers
-  readonly #orders: readonly OrderWriter[]
+  readonly #orderWriters: readonly OrderWriter[]
   readonly #collector: Collector
 
   constructor(broker: Shared) {
@@ -70,15 +88,15 @@ export class DisklessService implements Diskless {
     this.#stores = new PackStores(broker)
     this.packs = new PackCache(broker, this.#stores)
     this.writer = new Writer(broker, this.#stores, this.packs)
-    this.zones = new Zones(broker)
+    this.routes = new Zones(broker)
     this.#access = new BucketAccess(broker, this.#stores)
-    this.#routes = new RouteOrder(broker, this.zones, this.writer)
-    this.#relay = new Relay(broker, new Predecessors(broker, this.writer), this.#routes)
+    this.#routeOrder = new RouteOrder(broker, this.routes, this.writer)
+    this.#relay = new Relay(broker, new Predecessors(broker, this.writer), this.#routeOrder)
     this.#slow = new SlowProducers(broker)
     this.forks = new Forks(broker)
     const buckets = broker.tiering?.tier.stores ?? []
-    this.#orders = buckets.map((bucket) => new OrderWriter(broker, this.#stores, bucket))
-    this.#collector = new Collector(broker, this.#orders, this.forks)
+    this.#orderWriters = buckets.map((bucket) => new OrderWriter(broker, this.#stores, bucket))
+    this.#collector = new Collector(broker, this.#orderWriters, this.forks)
     broker.ports.telemetry.gauge(
       'stratalog_diskless_pack_age_limit_seconds',
       'Age that a pack may reach while the partitions led here are archived on time.',
@@ -87,24 +105,23 @@ export class DisklessService implements Diskless {
   }
 
   start(): void {
-    this.#broker.partitions.admission.fence = (to, placeholder) => this.#fence(to, placeholder)
     this.#access.start()
     this.#collector.start()
-    for (const order of this.#orders) order.start()
+    for (const order of this.#orderWriters) order.start()
   }
 
-  orderedEnd(leader: Partition, store: string): number {
-    const order = this.#orders.find(({ bucket }) => bucket.name === store)
+  recoverableEnd(leader: Partition, store: string): number {
+    const order = this.#orderWriters.find(({ bucket }) => bucket.name === store)
     return order?.progressOf(leader)?.orderedEnd ?? 0
   }
 
   /** Writes the order of the latest records. */
   async flush(): Promise<void> {
-    await Promise.all(this.#orders.map((order) => order.flush()))
+    await Promise.all(this.#orderWriters.map((order) => order.flush()))
   }
 
   /** Refuses a placeholder whose pack the collector would not keep. */
-  #fence({ topicId }: Partition, placeholder: Uint8Array): Refusal | null {
+  refusal({ topicId }: Partition, placeholder: Uint8Array): Refusal | null {
     const image = this.#broker.member.image()
     const isKept = eraOf(placeholder, 0) >= oldestAccepted(eraIn(image))
     return isKept && mayHavePlaceholders(image, image.topicById(topicId)) ? null : OUTDATED
@@ -118,9 +135,16 @@ export class DisklessService implements Diskless {
         watched?.add(write.batchView)
         const append = (placeholder: Uint8Array, ticket?: Ticket): Promise<Placed> =>
           this.#relay.append({ topicId, version, transactionalId }, { index, placeholder, ticket })
-        return isIdempotent(write.batchView)
+        const standsIn = this.#broker.partitions.get(topicId, index) === undefined
+        const writing = isIdempotent(write.batchView)
           ? this.writer.write(write, append)
-          : this.#routes.write(sender, write, append)
+          : this.#routeOrder.write(sender, write, append)
+        return writing.catch((error: unknown) => {
+          const outcome = unplaced(error)
+          if (standsIn && UNREACHED.includes(outcome.code) && !isRefusal(error, 'rerouted'))
+            this.routes.cannotServe(sender, false)
+          return outcome
+        })
       },
       end: () => watched?.end(),
     }
@@ -140,7 +164,7 @@ export class DisklessService implements Diskless {
 
   onMetadata(delta: ImageDelta): void {
     const { brokers, topicConfigs, partitions, before, image } = delta
-    this.#routes.onMetadata(delta)
+    this.#routeOrder.onMetadata(delta)
     if (brokers.length > 0) this.#relay.abandonFenced()
     const changed = [...topicConfigs, ...partitions.map(({ topicId }) => topicId)]
     if (
@@ -155,7 +179,7 @@ export class DisklessService implements Diskless {
     if (isClean) await this.writer.finish()
     this.#access.close()
     this.#collector.close()
-    for (const order of this.#orders) order.close()
+    for (const order of this.#orderWriters) order.close()
     this.writer.close()
     this.#stores.close()
   }

@@ -7,19 +7,23 @@
 import { Cache } from '../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
-import type { PartitionImage, TopicImage } from '../../../cluster/image.ts'
-import type { PartitionIdentity } from '../../../log/store/log-host.ts'
-import { UNCOMMITTED } from '../../../ports/upstream.ts'
 import type {
   Client,
   OffsetAnswer,
   OffsetQuery,
-  ZoneRoutes,
-} from '../../../broker/policies/storage.ts'
+  FetchRoute,
+  Routes,
+  Software,
+  StandIns,
+} from '../../../broker/policies/routes.ts'
+import { BUCKETLESS_PROPERTY } from '../../../cluster/decide/bucketless.ts'
+import type { PartitionImage, TopicImage } from '../../../cluster/image.ts'
+import { standInOf } from '../../../cluster/placement/stand-in.ts'
+import type { PartitionIdentity } from '../../../log/store/log-host.ts'
+import { UNCOMMITTED } from '../../../ports/upstream.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { leaderLookup } from '../../../broker/partitions/leader-lookup.ts'
 import { answerQuery, unanswered } from '../../../broker/partitions/offset-queries.ts'
-import { standInOf } from '../../../broker/partitions/topic-rules.ts'
 import { ASK_OFFSET, ROUTE_DIRECTLY } from './methods.ts'
 
 /** Our hint, and those of WarpStream, AutoMQ and Inkless. */
@@ -29,6 +33,8 @@ const DIRECT_MS = 600_000
 const TROUBLE_MS = 15_000
 /** Failures further apart than this are separate troubles. */
 const TROUBLE_GAP_MS = 15_000
+/** No broker can stand in for a leader in DeleteRecords, the APIs of producer state, and queues. */
+const LEADER_APIS: ReadonlySet<number> = new Set([21, 27, 61, 76, 78, 79])
 const QUERY_MS = 10_000
 const CLIENTS_MAX = 10_000
 const CLIENT_KEY_LENGTH_MAX = 1024
@@ -44,18 +50,28 @@ export function hintedZone(clientId: string, zones: () => readonly string[]): st
   return zones().filter(isNamed).sort().at(-1) ?? null
 }
 
+/**
+ * librdkafka 2.4 to 2.6 and its bindings accept another leader only with a higher epoch. A stand-in
+ * changes without one, so such a client would wait for a stopped broker.
+ */
+export const needsNewEpoch = (software: Software | undefined): boolean =>
+  /(?:rdkafka|confluent-kafka-(?:go|dotnet))[ -]v?2\.[4-6]\./.test(
+    `${software?.name} ${software?.version}`,
+  )
+
 /** One user cannot change the route of another. */
 const keyOf = ({ identity, clientId }: Client): string =>
   `${identity.principal} ${clientId}`.substring(0, CLIENT_KEY_LENGTH_MAX)
 
 /** The routes of one broker. */
-export class Zones implements ZoneRoutes {
+export class Zones implements Routes {
   readonly #broker: Shared
   /** Until when each client gets the real leaders. */
   readonly #direct = new Cache<string, number>({ entriesMax: CLIENTS_MAX })
   readonly #troubles = new Cache<string, { sinceMs: number; lastMs: number }>({
     entriesMax: CLIENTS_MAX,
   })
+  #hasWarned = false
 
   constructor(broker: Shared) {
     const { member, partitions, ports } = broker
@@ -68,6 +84,7 @@ export class Zones implements ZoneRoutes {
     member.peers.handle(ASK_OFFSET, (query) => answerQuery(leaderLookup(partitions), query))
   }
 
+  /** The zone that the client names, or null. */
   hintOf({ clientId }: Client): string | null {
     const { member } = this.#broker
     return hintedZone(clientId, () =>
@@ -78,20 +95,80 @@ export class Zones implements ZoneRoutes {
     )
   }
 
+  /** Like `hintOf`, but null while the client must talk to the real leaders. */
   zoneOf(client: Client): string | null {
     const zone = this.hintOf(client)
     const untilMs = zone === null ? undefined : this.#direct.get(keyOf(client))
     return (untilMs ?? -Infinity) > this.#broker.ports.clock.monotonicMs() ? null : zone
   }
 
+  /** Whether a topic has stand-ins. */
   covers(topic: TopicImage | undefined): boolean {
     return topic !== undefined && this.#broker.partitions.byId(topic.id)?.storage === 'bucket'
   }
 
+  /** The broker that a zone's clients get as the leader. `canReach` tests their listener. */
   standIn(zone: string, partition: PartitionImage, canReach: (id: number) => boolean): number {
     return standInOf(this.#broker.member.image(), zone, partition, canReach)
   }
 
+  standInsOf(client: Client): StandIns | null {
+    const zone = this.zoneOf(client)
+    if (zone === null) return null
+    if (needsNewEpoch(client.software)) return this.#ignoreHint(client)
+    return {
+      key: `${zone} ${this.#broker.member.image().property(BUCKETLESS_PROPERTY)}`,
+      covers: (topic) => this.covers(topic),
+      of: (partition, canReach) => this.standIn(zone, partition, canReach),
+    }
+  }
+
+  #ignoreHint({ clientId, software }: Client): null {
+    if (this.#hasWarned) return null
+    this.#hasWarned = true
+    this.#broker.ports.telemetry.log('warn', 'a zone hint is ignored', {
+      clientId,
+      software: `${software?.name} ${software?.version}`,
+      advice: 'upgrade the client to librdkafka 2.8 or later',
+    })
+    return null
+  }
+
+  /** A `client.rack` counts as a hint, unless the client has one. It gets no stand-ins for that. */
+  forFetch(given: Client, rack: string): FetchRoute | null {
+    const hasStandIns = rack === '' || this.hintOf(given) !== null
+    const { identity, clientId } = given
+    const client = hasStandIns ? given : { identity, clientId: `stratalog_az=${rack},${clientId}` }
+    const zone = this.hintOf(client)
+    if (zone === null) return null
+    return {
+      hasStandIns,
+      // After a follower has failed the client, a redirect would lead back to it.
+      mayRedirect: () => this.zoneOf(client) !== null,
+      isBeyondEnd: (partition, at) => this.#isBeyondEnd(partition, at),
+      onRefusal: (partition) =>
+        this.cannotServe(client, hasStandIns && !this.#canServeReads(zone, partition)),
+      onFailure: () => this.cannotServe(client, false),
+    }
+  }
+
+  /** No wait helps if the zone has no replica, or if reads need the leader. */
+  #canServeReads(zone: string, { topicId, index }: PartitionIdentity): boolean {
+    const { member, partitions } = this.#broker
+    const image = member.image()
+    const isNear = (id: number): boolean => image.isLive(id) && image.broker(id)?.rack === zone
+    const hasReplica = image.partition(topicId, index)?.copyset.some(isNear) === true
+    return hasReplica && partitions.byId(topicId)?.replicas[index]?.allowsFollowerReads !== false
+  }
+
+  onRequest(client: Client, apiKey: number): void {
+    if (LEADER_APIS.has(apiKey)) this.cannotServe(client, true)
+  }
+
+  /**
+   * Sends the client to the real leaders if `isLasting`, or if this repeats for some seconds. With
+   * a `connection`, only the repetitions on that one count.
+   */
   cannotServe(client: Client, isLasting: boolean, connection = -1): void {
     const { ports, supervisor } = this.#broker
     if (this.hintOf(client) === null) return
@@ -137,7 +214,7 @@ export class Zones implements ZoneRoutes {
     })
   }
 
-  async isBeyondEnd({ topicId, index }: PartitionIdentity, at: number): Promise<boolean> {
+  async #isBeyondEnd({ topicId, index }: PartitionIdentity, at: number): Promise<boolean> {
     const { log } = this.#broker
     try {
       // The client may have its offset from a leader that this broker does not know yet.

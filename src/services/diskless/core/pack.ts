@@ -7,14 +7,10 @@
 //
 // No placeholder outlasts a restore, so each life of a cluster has its own prefix and its own eras.
 import { OperatingError } from '../../../base/errors.ts'
-import type { PartitionLog } from '../../../log/partition/partition-log.ts'
-import type { Segment } from '../../../log/segment/segment.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
-import type { ObjectStore } from '../../../ports/object-store.ts'
 import { int32At, putInt32 } from '../../../record/header.ts'
 import type { PackId, Pointer } from '../../../record/placeholder.ts'
 import { PACKS_PREFIX } from '../../../tier/keys.ts'
-import type { Manifest } from '../../../tier/manifest/manifest.ts'
 
 type Checksums = Pick<Crypto, 'crc32c'>
 
@@ -109,12 +105,6 @@ export interface PackSource {
    * `corrupt` if no store has them, and the errors of a store that does not respond.
    */
   read(span: Span, reading: Reading): Promise<Uint8Array>
-  /** The era below which no partition needs a pack. */
-  floor?(): number
-  /** Null unless an election may have brought back batches of an unarchived segment. */
-  revivalOf?(log: PartitionLog, segment: Segment): Revival | null
-  /** Archives the records that packs and their order have beyond a log that has lost some. */
-  archiveTail?(log: PartitionLog, manifest: Manifest, store: ObjectStore): Promise<void>
 }
 
 /** The packs of a broker that has no store. */

@@ -5,10 +5,9 @@ import { OperatingError } from '../../../base/errors.ts'
 import type { Offset } from '../../../base/units.ts'
 import { KiB, offset } from '../../../base/units.ts'
 import type { LogRead, ReadLimits } from '../../../log/cache/log-read.ts'
-import type { PartitionLog } from '../../../log/partition/partition-log.ts'
-import type { PartitionReader } from '../../../log/partition/partition-reader.ts'
 import * as header from '../../../record/header.ts'
 import { isPlaceholder, pointerOf, realLength } from '../../../record/placeholder.ts'
+import type { RecordPlaces } from '../../../replication/read/remote-batches.ts'
 import { expand, isLoss, positionsIn } from './expand.ts'
 import type { PackSource } from './pack.ts'
 import { archiveEnd } from '../../../tier/manifest/manifest.ts'
@@ -18,21 +17,14 @@ import type { PartitionTier } from '../../../tier/partition-tier.ts'
 const FETCHED_PACKS_MAX = 16
 const STORED_BYTES_MIN = 4 * KiB
 
-/** The places where the records of one replica may be. */
-export interface RecordPlaces {
-  readonly log: PartitionLog
-  readonly reader: PartitionReader
-  readonly packs: PackSource
-  archive(): Promise<PartitionTier | null>
-}
-
-/** Like `PartitionReader.read`. It also throws like `expand`, and never skips a batch. */
+/** Implements `RemoteBatches.read`. */
 export async function readReal(
+  packs: PackSource,
   places: RecordPlaces,
   from: Offset,
   limits: ReadLimits,
 ): Promise<LogRead> {
-  const { log, reader, packs } = places
+  const { log, reader } = places
   const { dataLength, realLength: segmentBytes } = reader.segmentOf(from)
   const share = Math.min((2 * dataLength) / Math.max(segmentBytes, 1), 1)
   const maxBytes = Math.max(Math.ceil(limits.maxBytes * share), STORED_BYTES_MIN)

@@ -7,6 +7,7 @@ import { KafkaError } from '../../../base/errors.ts'
 import { attempt, demand, record } from '../../../broker/admin/actor.ts'
 import type { Service } from '../../../broker/assembly/services.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
+import type { Replica } from '../../../replication/replica.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import type { Rights } from '../../../security/acl/guard.ts'
 import { NO_AUDIT } from '../../../security/audit/audit-event.ts'
@@ -57,8 +58,6 @@ export class LinkService implements Service {
   }
 
   start(): void {
-    this.#deps.partitions.revocableFrom = (replica) =>
-      Math.min(this.#copiers.revocableFrom(replica), this.#origin.neededFrom(replica))
     this.#stewards.start()
     this.onMetadata(null)
   }
@@ -73,6 +72,11 @@ export class LinkService implements Service {
     this.#isClosed = true
     this.#copiers.close()
     this.#stewards.close()
+  }
+
+  /** See `Hold.compactionLimit`. */
+  compactionLimit(replica: Replica): number {
+    return Math.min(this.#copiers.revocableFrom(replica), this.#origin.neededFrom(replica))
   }
 
   /** Describes a link for another service. */

@@ -1,5 +1,5 @@
 // Finds the cut of a link: the newest moment of the source that all running mirrors have in full.
-// It is the cut of restores (services/restore/core/cut.ts), with the mirrors in place of the archive.
+// It is the cut of restores (restore/core/cut.ts), with the mirrors in place of the archive.
 //
 //   moments              1         2         3
 //   invoices   ──────────┼────C────┼────C────┼─C──▶ mirrored up to here

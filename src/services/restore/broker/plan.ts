@@ -1,6 +1,6 @@
 // Chooses the moment to which a restore returns, before it changes anything. The plan tells each
 // partition where to end, and gives the groups' offsets and the queues' states that fit those ends.
-// services/restore/core/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
+// core/cut.ts has the rules. Archives only grow meanwhile, so the choice stays valid.
 //
 // The decisions are plain data. A restore changes the archives on which they rest, so one that was
 // interrupted must not decide again. It takes them from its journal.

@@ -3,8 +3,9 @@
 // topic exists or a client asks for it.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { NO_TRANSACTION, type TransactionCheck } from '../../../broker/append/admission.ts'
+import { NO_TRANSACTION } from '../../../broker/append/admission.ts'
 import { onDemand, type OnDemand } from '../../../broker/assembly/on-demand.ts'
+import type { TransactionCheck } from '../../../broker/policies/appends.ts'
 import { TRANSACTION_FEATURE } from '../../../cluster/decide/features.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
 import { lazy } from '../../../flow/lazy.ts'
@@ -51,7 +52,7 @@ export class Transactions implements TransactionCheck {
   }
 
   async start(): Promise<void> {
-    this.#deps.partitions.admission.transactions = this
+    this.#deps.partitions.policies.setTransactionCheck(this)
     if (this.#isInUse) await this.service()
   }
 

@@ -5,8 +5,8 @@
 // The partitions of one request share one call. A verification also grants the transaction's other
 // partitions on this broker, so pipelined requests need no call of their own.
 import { ErrorCode } from '../../../base/error-codes.ts'
-import type { TransactionCheck } from '../../../broker/append/admission.ts'
 import * as header from '../../../record/header.ts'
+import type { TransactionCheck } from '../../../broker/policies/appends.ts'
 import type { Partition, Refusal } from '../../../replication/partition.ts'
 import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'

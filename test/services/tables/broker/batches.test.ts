@@ -141,7 +141,7 @@ describe('a batch across partitions', () => {
     withTable({ partitions: 3, cluster: { brokers: 1 } }, async (t, c) => {
       const [a, b] = spread(t, 'k')
       await t.write([put(a, 'old'), put(b, 'old')])
-      const { transactions } = c.machine(1).broker.partitions.admission
+      const { transactions } = c.machine(1).broker.partitions.policies
       const verifier = must(transactions, 'Transactions have started')
       const refusal = verifier.refusal.bind(verifier)
       verifier.refusal = () => {

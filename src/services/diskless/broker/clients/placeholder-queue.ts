@@ -1,11 +1,10 @@
 // Sends one client's placeholders for one partition to the leader, in rounds. A round that meets a
 // change of leader is repeated before the next one starts. Without sequence numbers, a client that
 // repeated it would put it behind its successors.
-import { KafkaError } from '../../../../base/errors.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { Placed } from '../../../../broker/policies/storage.ts'
-import { NOT_LED } from '../methods.ts'
+import { isRefusal } from '../refusals.ts'
 
 const PAUSE_MS = 25
 /** A hand-over ends within a second. After these repeats the client gets the error. */
@@ -17,8 +16,7 @@ interface Item {
 }
 
 const isFinal = (result: PromiseSettledResult<unknown>): boolean =>
-  result.status === 'fulfilled' ||
-  !(result.reason instanceof KafkaError && result.reason.message === NOT_LED)
+  result.status === 'fulfilled' || !isRefusal(result.reason, 'notLed')
 
 /** The writer's buffer bounds its length. */
 export class PlaceholderQueue {

@@ -12,8 +12,6 @@
 import { assert } from '../../../../base/assert.ts'
 import { Cache } from '../../../../base/collections/cache.ts'
 import { crc32cRange } from '../../../../base/crc32c.ts'
-import { ErrorCode } from '../../../../base/error-codes.ts'
-import { KafkaError } from '../../../../base/errors.ts'
 import { BUCKETLESS_PROPERTY } from '../../../../cluster/decide/bucketless.ts'
 import { firstEpoch } from '../../../../cluster/decide/first-epochs.ts'
 import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
@@ -21,13 +19,13 @@ import type { ImageDelta } from '../../../../cluster/image-delta.ts'
 import type { ClusterImage, TopicImage } from '../../../../cluster/image.ts'
 import type { PartitionIdentity } from '../../../../log/store/log-host.ts'
 import type { Partition } from '../../../../replication/partition.ts'
-import { REROUTED, needsNewEpoch } from '../../../../broker/policies/storage.ts'
 import type { BucketWrite, Placed, Sender } from '../../../../broker/policies/storage.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
 import { END_ROUTES, type RouteEnd, type Ticket } from '../methods.ts'
 import { storeError } from '../packer.ts'
+import { RefusedPlaceholder, isRefusal } from '../refusals.ts'
 import { TOO_LATE, isAbandoned, type Writer } from '../writer.ts'
-import type { Zones } from '../zones.ts'
+import { needsNewEpoch, type Zones } from '../zones.ts'
 import { PlaceholderQueue } from './placeholder-queue.ts'
 
 /** The longest wait for older batches. It ends before the call does. */
@@ -75,8 +73,7 @@ interface Pending extends Pick<BucketWrite, 'deadlineMs' | 'requester'>, Pick<Ti
   isOvertaken?: true
 }
 
-const rerouted = (): Promise<never> =>
-  Promise.reject(new KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, REROUTED))
+const rerouted = (): Promise<never> => Promise.reject(new RefusedPlaceholder('rerouted'))
 
 /** A lane with batches that have no result yet. */
 interface Busy {
@@ -203,7 +200,7 @@ export class RouteOrder {
     const end = (error: unknown): void => {
       pending.delete(ended)
       if (pending.size === 0) this.#busy.delete(key)
-      if (!(error instanceof KafkaError) || error.message !== REROUTED) return
+      if (!isRefusal(error, 'rerouted')) return
       lane.absences++
       // Brokers may disagree on who gets the real leaders. If this lasts, all are told again.
       this.#zones.cannotServe(sender, false, sender.connection.id)

@@ -1,4 +1,4 @@
-// Finds the packs that no partition needs. services/diskless/core/eras.ts has the rules. In each round the
+// Finds the packs that no partition needs. core/eras.ts has the rules. In each round the
 // controller asks the leaders for the floor, has each store swept below it (sweeper.ts), and starts
 // the next era.
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'

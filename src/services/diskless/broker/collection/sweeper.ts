@@ -1,4 +1,4 @@
-// Deletes packs and order objects from one store, on the proofs of services/diskless/core/proof.ts. It works
+// Deletes packs and order objects from one store, on the proofs of core/proof.ts. It works
 // from listings, so it also finds the packs of failed and late uploads.
 //
 // An order object goes once the archives in its store have all of its batches. Its packs stay as

@@ -88,7 +88,7 @@ export class Copiers {
     for (const merger of this.#mergers.values()) merger.close()
   }
 
-  /** Implements `Partitions.revocableFrom`. A mirror of Kafka is never cut. */
+  /** The offset from which a failover may take records back. A mirror of Kafka keeps all. */
   revocableFrom({ identity: { topicId, index } }: Replica): number {
     const image = this.#deps.member.image()
     const role = roleOf(image, topicId)

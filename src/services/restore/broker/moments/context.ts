@@ -1,16 +1,15 @@
 // The parts of a broker that the recording of moments uses, and the facts that both sides share.
+import type { Buckets } from '../../../../broker/tier/tiering.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../../../cluster/topic-name.ts'
 import type { Settings } from '../../../../config/settings.ts'
-import type { FailureLog } from '../../../../flow/failure-log.ts'
 import type { Calls } from '../../../../peer/calls.ts'
 import type { Clock } from '../../../../ports/clock.ts'
 import type { Crypto } from '../../../../ports/crypto.ts'
 import type { Telemetry } from '../../../../ports/telemetry.ts'
 import type { Coordinators } from '../../../groups/broker/coordinators.ts'
 import type { TransactionService } from '../../../transactions/broker/service.ts'
-import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { ClusterLog } from '../../../../broker/cluster-log/cluster-log.ts'
 import type { Partitions } from '../../../../broker/partitions/partitions.ts'
 import type { SnapshotSources } from '../../../../broker/tier/snapshots.ts'
@@ -24,7 +23,7 @@ export interface MomentSources {
 }
 
 /** Dependencies of the recording of moments. */
-export interface MomentDeps extends MomentSources {
+export interface MomentDeps extends MomentSources, Buckets {
   readonly ports: { readonly clock: Clock; readonly crypto: Crypto; readonly telemetry: Telemetry }
   readonly member: {
     image(): ClusterImage
@@ -33,10 +32,6 @@ export interface MomentDeps extends MomentSources {
   }
   readonly settings: Settings
   readonly partitions: Partitions
-  readonly stores: readonly ClaimedStore[]
-  readonly failureLog: FailureLog
-  /** The cluster's restore count, or null if not yet known. */
-  generation(): number | null
   background(name: string, work: Promise<void>): void
 }
 

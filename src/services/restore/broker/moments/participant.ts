@@ -2,13 +2,13 @@
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
 import { partitionKey } from '../../../../base/partition-key.ts'
+import type { RemoteStorage } from '../../../../broker/policies/storage.ts'
 import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../../../log/partition/partition-log.ts'
 import type { PeerMethod } from '../../../../peer/calls.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { CommitGate } from '../../../transactions/broker/commit-gate.ts'
 import { archiveEnd } from '../../../../tier/manifest/manifest.ts'
-import type { Diskless } from '../../../../broker/policies/storage.ts'
 import { coordinatorEpochs, recordsMoments, type MomentDeps } from './context.ts'
 import { HOLD_COMMITS, READ_POSITIONS, RELEASE_COMMITS, type Report } from './methods.ts'
 
@@ -59,7 +59,7 @@ export function serveMoments(deps: MomentDeps): Participants {
   const own = participate(deps)
   let limits = new Map<string, number>()
   const limitOf = compactionLimiter(deps, (key) => limits.get(key) ?? 0)
-  deps.partitions.restorableFrom = ({ log }) => limitOf(log)
+  deps.partitions.policies.addHold({ compactionLimit: ({ log }) => limitOf(log) })
   const { peers } = deps.member
   peers.handle(HOLD_COMMITS, own.hold)
   peers.handle(READ_POSITIONS, own.read)
@@ -90,7 +90,7 @@ async function readPositions(deps: ParticipantDeps): Promise<Report[]> {
       const isClosed = partitions.isClosed(entry, index)
       const leader = isClosed ? await partitions.lead(entry, index) : entry.leaders[index]
       if (leader?.isOpen !== true) continue
-      const report = reportOf(leader, names, partitions.diskless?.loaded() ?? null)
+      const report = reportOf(leader, names, partitions.policies.storage.loaded())
       // After a crash, later markers could otherwise take offsets below the reported end.
       const pinning = report.isTransactional ? leader.pinOffsets(report.end) : null
       if (pinning === null || (await pinning)) reports.push(report)
@@ -99,12 +99,16 @@ async function readPositions(deps: ParticipantDeps): Promise<Report[]> {
   return reports
 }
 
-function reportOf(leader: Partition, stores: readonly string[], diskless: Diskless | null): Report {
+function reportOf(
+  leader: Partition,
+  stores: readonly string[],
+  remote: RemoteStorage | null,
+): Report {
   const { topicId, index, leaderEpoch: epoch, log, tier } = leader
   const { logStart: start, lastStable, highWatermark: end } = leader.offsets
   const ends = new Map(log.settings.stores.map((store) => [store, 0]))
   for (const { store, manifest } of tier?.manifests() ?? [])
-    ends.set(store, Math.max(archiveEnd(manifest), diskless?.orderedEnd(leader, store) ?? 0))
+    ends.set(store, Math.max(archiveEnd(manifest), remote?.recoverableEnd(leader, store) ?? 0))
   // Until the leader has found its archive, any store may be the one.
   if (ends.size === 0) for (const store of stores) ends.set(store, 0)
   const archives =

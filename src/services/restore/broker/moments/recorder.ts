@@ -1,7 +1,7 @@
 // A restore must return to a state that has existed, but partitions are archived at different
 // paces. The controller therefore records a moment in every snapshot interval: capture.ts reads it
 // from all brokers (participant.ts), and store-moments.ts keeps it in each bucket. A restore picks
-// one by the rules of services/restore/core/cut.ts. This file has the schedule and the metric.
+// one by the rules of core/cut.ts. This file has the schedule and the metric.
 import { OperatingError } from '../../../../base/errors.ts'
 import { partitionKey } from '../../../../base/partition-key.ts'
 import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'

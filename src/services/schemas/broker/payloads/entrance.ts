@@ -3,10 +3,10 @@
 import { must } from '../../../../base/assert.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
-import type { AppendCheck, Recipient } from '../../../../broker/append/admission.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
 import { onDemand } from '../../../../broker/assembly/on-demand.ts'
 import type { Service } from '../../../../broker/assembly/services.ts'
+import type { AppendCheck, Recipient } from '../../../../broker/policies/appends.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { originsOf } from '../../../../cluster/links/writers.ts'
 import { historyOf } from '../../../../cluster/rewinds.ts'
@@ -124,8 +124,8 @@ export function payloads(deps: PayloadsDeps): Service & Payloads {
     },
   } satisfies AppendCheck
   const watch = (topics: Iterable<TopicImage | undefined>): void => {
-    const { checks } = partitions.admission
-    if (!checks.includes(check) && [...topics].some(validated)) checks.push(check)
+    const { policies } = partitions
+    if (!policies.checks.includes(check)) policies.setCheck(check, [...topics].some(validated))
   }
   return {
     start: () => watch(member.image().allTopics()),

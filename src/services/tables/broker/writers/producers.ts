@@ -3,7 +3,7 @@
 // the index lags, so that it can keep up.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { FormatError } from '../../../../base/errors.ts'
-import type { AppendCheck } from '../../../../broker/append/admission.ts'
+import type { AppendCheck } from '../../../../broker/policies/appends.ts'
 import { uncheckedMark } from '../../../../cluster/decide/tables.ts'
 import { RecordCursor } from '../../../../record/cursor.ts'
 import { HEADER_BYTES } from '../../../../record/header.ts'

@@ -1,0 +1,11 @@
+// What holds back deletion. partitions/maintenance.ts asks every hold before it lets the log remove
+// anything, on leaders and followers alike, and obeys the lowest offset.
+import type { Replica } from '../../replication/replica.ts'
+
+/** A service's claim on records. Each method returns an offset, or Infinity for no claim. */
+export interface Hold {
+  /** Records from this offset on must not cancel older ones, because they may yet be taken back. */
+  compactionLimit?(replica: Replica): number
+  /** Tombstones from this offset on must stay, because a reader has yet to see them. */
+  purgeLimit?(replica: Replica): number
+}
