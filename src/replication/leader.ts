@@ -239,7 +239,7 @@ export class Leader implements Partition {
     if (this.#store.full) {
       return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, 'The broker has too little free disk')
     }
-    const foreign = this.view.tier?.refusal ?? null
+    const foreign = this.view.tier?.work.refusal ?? null
     if (foreign !== null) return this.#reject(ErrorCode.KAFKA_STORAGE_ERROR, foreign)
     const rules = isAcknowledged ? lenient(this.#rules) : this.#rules
     const nowMs = this.#store.clock.wallMs()

@@ -302,10 +302,10 @@ export class Tier {
 
   /** The error that currently blocks archiving of the partition, or null. */
   errorOf(tier: PartitionTier): string | null {
-    const messages = [...this.#stores, ...tier.tasks()].map((subject) =>
+    const messages = [...this.#stores, ...tier.work.tasks()].map((subject) =>
       this.#backoff.messageOf(subject),
     )
-    const holds = tier.tasks().map(({ tierStore }) => tierStore.hold)
+    const holds = tier.work.tasks().map(({ tierStore }) => tierStore.hold)
     return [...messages, ...holds].find((message) => message !== null) ?? null
   }
 
@@ -337,7 +337,7 @@ export class Tier {
       if (this.#deps.remote?.().mustRoll(tier.log) === true) tier.log.roll()
       this.#roller.visit(tier.log, wallMs)
       const limit = partition.limit()
-      for (const task of tier.tasks()) {
+      for (const task of tier.work.tasks()) {
         if (this.#running.has(task) || this.#backoff.isBackingOff(task)) continue
         if (!isDue(task, limit)) continue
         if (!task.isSerial) {
@@ -422,7 +422,8 @@ export class Tier {
     const failing = new Set<unknown>(this.#backoff.failing())
     let count = 0
     for (const { tier } of this.#partitions()) {
-      if (tier.tasks().some((task) => failing.has(task) || task.tierStore.hold !== null)) count++
+      if (tier.work.tasks().some((task) => failing.has(task) || task.tierStore.hold !== null))
+        count++
     }
     return count
   }

@@ -232,7 +232,7 @@ test(
   'An upload that finds damage has it repaired, and then archives the segment',
   scenario({ settings, configs: TIERED }, async (it, cluster) => {
     const store = must(it.replica(1)?.view.tier, 'The archive is open')
-    const stalled = vi.spyOn(store, 'hasWork').mockReturnValue(false)
+    const stalled = vi.spyOn(store.work, 'hasWork').mockReturnValue(false)
     await fill(it)
     flip(it, 1, 14, 15)
     stalled.mockRestore()

@@ -151,8 +151,8 @@ export class TierFixture {
 
   /** Archives below `limit` and cleans up. */
   async step(limit: number = this.harness.at(0).nextOffset): Promise<Uploaded> {
-    const uploaded = await this.run(this.tier.step(offset(limit)))
-    await this.run(this.tier.cleanUp())
+    const uploaded = await this.run(this.tier.work.step(offset(limit)))
+    await this.run(this.tier.work.cleanUp())
     return uploaded
   }
 
@@ -160,7 +160,7 @@ export class TierFixture {
   async round(): Promise<ReadonlyMap<string, unknown>> {
     const failures = new Map<string, unknown>()
     const limit = this.harness.at(0).nextOffset
-    for (const chore of this.tier.tasks()) {
+    for (const chore of this.tier.work.tasks()) {
       if (!chore.hasWork(limit)) continue
       const { name: store } = chore.tierStore
       await this.run(chore.step(limit)).catch((error: unknown) => failures.set(store, error))
@@ -173,7 +173,7 @@ export class TierFixture {
     for (let quiet = 0, turns = 0; quiet < 3; turns++) {
       expect(turns).toBeLessThan(200)
       const limit = this.harness.at(0).nextOffset
-      const busy = this.tier.tasks().some((chore) => chore.hasWork(limit))
+      const busy = this.tier.work.tasks().some((chore) => chore.hasWork(limit))
       quiet = busy ? 0 : quiet + 1
       for (const error of (await this.round()).values()) throw error
       await this.pass(GRACE_MS)
@@ -194,7 +194,7 @@ export class TierFixture {
     const parts: Uint8Array[] = []
     for (let at = offset(from); ;) {
       const limits = { end: offset(1e9), maxBytes: 20_000, atLeastOne: true }
-      const read = await this.run(this.tier.read(at, limits))
+      const read = await this.run(this.tier.reads.read(at, limits))
       if (read.bytes === 0) return joined(parts)
       parts.push(joined(read.parts))
       read.release()

@@ -115,7 +115,8 @@ describe('PartitionTier', () => {
     expect(bed.harness.at(0).state.lastStable(offset(marker + 1))).toBe(second)
     await bed.step(second)
     expect(bed.tier.archivedEnd).toBe(second)
-    const spans = (): Promise<unknown[]> => bed.run(bed.tier.aborted(offset(first), offset(second)))
+    const spans = (): Promise<unknown[]> =>
+      bed.run(bed.tier.reads.aborted(offset(first), offset(second)))
     const expected = [expect.objectContaining({ producerId: 7, firstOffset: first })]
     expect(await spans()).toEqual(expected)
     // After its marker is archived, the transaction is still reported only once.
@@ -134,7 +135,7 @@ describe('PartitionTier', () => {
     for (let i = 0; i < 4; i++) await bed.segment()
     await bed.step()
     const epochStarts = (): unknown[] =>
-      bed.tier
+      bed.tier.reads
         .lineage()
         .entries()
         .map(({ epoch, start }) => [epoch, start])
@@ -178,10 +179,10 @@ describe('PartitionTier', () => {
     }
     const { localStart } = bed.harness.at(0)
     expect(localStart).toBeGreaterThanOrEqual(20)
-    expect(await bed.run((await forget()).findTimestamp(tools, 8e12))).toMatchObject({
+    expect(await bed.run((await forget()).reads.findTimestamp(tools, 8e12))).toMatchObject({
       offset: base,
     })
-    expect(await bed.run((await forget()).aborted(offset(0), localStart))).toMatchObject([
+    expect(await bed.run((await forget()).reads.aborted(offset(0), localStart))).toMatchObject([
       { producerId: 7, firstOffset: base },
     ])
   })
@@ -208,7 +209,7 @@ describe('PartitionTier', () => {
     await bed.step()
     await bed.segment()
     const log = bed.harness.at(0)
-    const step = bed.tier.step(log.nextOffset)
+    const step = bed.tier.work.step(log.nextOffset)
     await bed.pass(20)
     await bed.run(log.advanceLogStart(offset(13)))
     await bed.run(step)

@@ -83,9 +83,9 @@ it.each(['lost', 'rolled back'])(
     const [store, key] = [bed.bucket().connect(), headKey(bed.tier.owner)]
     for (let i = 0; i < 3; i++) await bed.segment()
     // Without a cleanup this disk caches no head, like that of a follower.
-    await bed.run(bed.tier.step(offset(6)))
+    await bed.run(bed.tier.work.step(offset(6)))
     const old = Uint8Array.from(must(await bed.run(store.get(key)), 'A head').bytes)
-    await bed.run(bed.tier.step(offset(18)))
+    await bed.run(bed.tier.work.step(offset(18)))
     await bed.run<unknown>(how === 'lost' ? store.delete([key]) : store.put(key, old))
     await resetTo(bed, 18)
     const leader = await bed.successor(2)
@@ -129,28 +129,28 @@ it('keeps a merged segment if the head is rolled back to its deleted parts', asy
 
 it('fences the previous leader even with nothing to upload', async () => {
   const bed = await archivedTo(6)
-  await bed.run((await bed.successor(2)).step(offset(6)))
+  await bed.run((await bed.successor(2)).work.step(offset(6)))
   expect(await bed.step().catch(asError)).toMatchObject({ kind: 'fenced' })
 })
 
 it('fences the previous leader before the very first upload', async () => {
   const bed = await archivedTo(0)
   const next = await bed.successor(2)
-  await bed.run(next.step(offset(0)))
+  await bed.run(next.work.step(offset(0)))
   expect(bed.bucket().keys()).toEqual([])
   bed.bucket().faults.failNth('put', 1, 'before', '/seg/')
-  await bed.run(next.step(offset(6))).catch(asError)
+  await bed.run(next.work.step(offset(6))).catch(asError)
   expect(await bed.step().catch(asError)).toMatchObject({ kind: 'fenced' })
 })
 
 it('resign() ends an upload in flight and allows no local deletion', async () => {
   const bed = await archivedTo(6)
   const { put } = bed.bucket().requests
-  const step = bed.tier.step(offset(18)).catch(asError)
+  const step = bed.tier.work.step(offset(18)).catch(asError)
   while (bed.bucket().requests.put === put) await bed.pass(0.1)
   bed.tier.resign()
   expect(await bed.run(step)).toMatchObject({ kind: 'closed' })
-  expect([bed.tier.archivedEnd, bed.tier.tasks()]).toEqual([null, []])
+  expect([bed.tier.archivedEnd, bed.tier.work.tasks()]).toEqual([null, []])
   expect(await bed.run((await bed.successor(2)).loadEnd())).toMatchObject({ end: 6 })
 })
 
@@ -176,10 +176,10 @@ it.each([
   ['a stale', 6],
 ])('continues at the end of the archive with %s local manifest', async (_, saved) => {
   const bed = await archivedTo(saved)
-  await bed.run(bed.tier.step(offset(18)))
+  await bed.run(bed.tier.work.step(offset(18)))
   await resetTo(bed, 18)
   bed.tier = await bed.successor(2)
-  expect(bed.tier.hasRecords(offset(12))).toBe(true)
+  expect(bed.tier.reads.hasRecords(offset(12))).toBe(true)
   expect(Buffer.compare(await bed.readAll(), bed.appended(0, 18))).toBe(0)
   await bed.segment()
   await bed.step()
@@ -190,14 +190,14 @@ it('uploads nothing while the archive is ahead of the high watermark', async () 
   const bed = await archivedTo(12)
   bed.tier = await bed.successor(2)
   expect(await bed.step(4)).toMatchObject({ segments: 0 })
-  expect(bed.tier.hasWork(offset(4))).toBe(false)
+  expect(bed.tier.work.hasWork(offset(4))).toBe(false)
   expect(await bed.step(18)).toMatchObject({ segments: 1 })
 })
 
 it('finds a primary in another store without a local manifest', async () => {
   const bed = await TierFixture.fresh({ stores: ['main', 'cold'] })
   await bed.segment()
-  await bed.run(bed.tier.step(offset(6)))
+  await bed.run(bed.tier.work.step(offset(6)))
   bed.configure({ stores: ['cold'] })
   expect(await bed.run((await bed.successor(2)).loadEnd())).toMatchObject({ end: 6 })
 })

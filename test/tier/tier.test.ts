@@ -58,7 +58,8 @@ it('merges every partition in turn without blocking other stores', async () => {
       hasWork: () => true,
       step: () => step(isSerial ? merges : uploads),
     })
-    const fake: Partial<PartitionTier> = { log, tasks: () => tasks }
+    const work: Partial<PartitionTier['work']> = { tasks: () => tasks }
+    const fake: Partial<PartitionTier> = { log, work: work as PartitionTier['work'] }
     const tasks = [task(false), task(true)]
     return { tier: fake as PartitionTier, limit: () => offset(0) }
   }

@@ -172,7 +172,7 @@ class SweptReplica implements SweptPartition, CompactedPartition {
   }
 
   uploadLimit(): number {
-    const uploaded = this.#replica.view.tier?.compactionLimit(this.limit()) ?? Infinity
+    const uploaded = this.#replica.view.tier?.work.compactionLimit(this.limit()) ?? Infinity
     return Math.min(uploaded, this.#partitions.policies.heldFrom('compactionLimit', this.#replica))
   }
 

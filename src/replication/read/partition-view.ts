@@ -298,7 +298,8 @@ export class PartitionView {
     if (from < this.log.logStart || from >= this.#highWatermark) return 0
     const gap = this.#gap
     if (from < gap.to && from >= gap.from && this.#visibleEnd(isolation) <= gap.to) return 0
-    if (from < this.log.localStart && this.tier?.hasRecords(from) !== false) return ARCHIVED_BYTES
+    if (from < this.log.localStart && this.tier?.reads.hasRecords(from) !== false)
+      return ARCHIVED_BYTES
     return this.#reader.bytesBetween(from, this.#visibleEnd(isolation))
   }
 
@@ -330,9 +331,9 @@ export class PartitionView {
     return { read: (from, limits) => this.#readerAt(from).read(from, limits) }
   }
 
-  /** The archive, or null if all records are on the local disk. */
-  get #archive(): PartitionTier | null {
-    return this.log.logStart < this.log.localStart ? this.tier : null
+  /** The archive, unless all records are on the local disk. */
+  get #archive(): PartitionTier['reads'] | undefined {
+    return this.log.logStart < this.log.localStart ? this.tier?.reads : undefined
   }
 
   get #lineage(): Lineage {
@@ -376,7 +377,7 @@ async function readArchived(
   // The disk has the later records. Those of the archive may be from another history, and a log
   // that has copied compacted records cannot tell which of them were aborted.
   const end = Math.min(limits.end, tier.log.localStart)
-  const read = await tier.read(from, { ...limits, end: offset(end) })
+  const read = await tier.reads.read(from, { ...limits, end: offset(end) })
   // Unless compaction has removed them, the records are neither on disk nor archived. An empty
   // result would look like the log end.
   if (read.nextOffset === from && limits.maxBytes > 0 && limits.atLeastOne) {
@@ -386,7 +387,7 @@ async function readArchived(
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from)
   }
   try {
-    const aborted = limits.isolation === 1 ? await tier.aborted(from, read.nextOffset) : null
+    const aborted = limits.isolation === 1 ? await tier.reads.aborted(from, read.nextOffset) : null
     return { ...read, code: 0, aborted, release: () => read.release() }
   } catch (error) {
     read.release()

@@ -155,13 +155,14 @@ async function readArchive(
   if (tier === null) return NO_COPY
   const limits = { end: offset(to), maxBytes: COPY_BYTES, atLeastOne: true, signal }
   const before = tier.manifest
-  const read = await tier.read(offset(from), limits)
+  const read = await tier.reads.read(offset(from), limits)
   const batches = concatBytes(read.parts)
   read.release()
   // Only batches show the epoch, so a range without any proves nothing.
   if (batches.length === 0) return NO_COPY
   const end = offset(Math.min(read.nextOffset, to))
-  const aborted = log.settings.compaction === null ? [] : await tier.aborted(offset(from), end)
+  const aborted =
+    log.settings.compaction === null ? [] : await tier.reads.aborted(offset(from), end)
   const kept = withoutAborted(batches, aborted)
   // The batches and their transactions must come from one version of a compacted archive.
   const { manifest } = tier

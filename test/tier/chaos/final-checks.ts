@@ -71,7 +71,7 @@ function isArchived({ leader, partition }: Led): boolean {
     offsets.highWatermark === log.nextOffset &&
     tier !== null &&
     (end <= watch.end || end <= log.logStart) &&
-    !tier.tasks().some((chore) => chore.hasWork(offsets.highWatermark))
+    !tier.work.tasks().some((chore) => chore.hasWork(offsets.highWatermark))
   )
 }
 

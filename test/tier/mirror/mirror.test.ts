@@ -131,7 +131,7 @@ describe('a mirror', () => {
     await newer.segment()
     await newer.quiesce()
     const head = newer.bucket('cold').peek(headKey(bed.tier.owner))
-    for (const chore of bed.tier.tasks()) {
+    for (const chore of bed.tier.work.tasks()) {
       expect(await newer.run(chore.step(bed.harness.at(0).nextOffset).catch(asError))).toBeDefined()
     }
     expect(newer.bucket('cold').peek(headKey(bed.tier.owner))).toEqual(head)
@@ -241,10 +241,12 @@ describe('a move', () => {
       await bed.segment()
       await bed.quiesce()
       const limit = bed.harness.at(0).nextOffset
-      const mirror = bed.tier.tasks().find(({ tierStore }) => tierStore.name === 'cold')
+      const mirror = bed.tier.work.tasks().find(({ tierStore }) => tierStore.name === 'cold')
       bed.configure({ stores: ['cold', 'main'] })
       const waiting = new Promise<void>((resolve) => bed.harness.clock.after(delayMs, resolve))
-      await bed.run(Promise.all([bed.tier.step(limit), waiting.then(() => mirror?.step(limit))]))
+      await bed.run(
+        Promise.all([bed.tier.work.step(limit), waiting.then(() => mirror?.step(limit))]),
+      )
       expect(manifestIn(bed, 'cold'), `${delayMs} ms`).toMatchObject({ isCopy: false })
     }
   })

@@ -92,7 +92,7 @@ describe('LostRecords', () => {
     expect(count).toBeLessThanOrEqual(most)
     const first = must(lost[0], 'A lost range').from
     const limits = { end: offset(1e9), maxBytes: 1_000, atLeastOne: true }
-    const refused = await bed.run(bed.tier.read(first, limits)).catch(asError)
+    const refused = await bed.run(bed.tier.reads.read(first, limits)).catch(asError)
     expect(refused).toMatchObject({ kind: expect.stringMatching(/corrupt|absent/) })
 
     for (const one of damaged) await bed.run(records.skip(one))

@@ -62,7 +62,7 @@ async function readShared(
   from: Offset,
   limits: ReadLimits,
 ): Promise<LogRead | null> {
-  const read = await tier.read(from, limits)
+  const read = await tier.reads.read(from, limits)
   // The read may have loaded another manifest.
   const end = offset(Math.min(tier.departure, limits.end))
   if (read.bytes > 0 && read.nextOffset <= end) return read

@@ -113,7 +113,7 @@ export class Collector {
       const stores = this.#orders
         .filter((order) => order.covers(leader))
         .map((one) => ({ name: one.bucket.name, doneEnd: one.progressOf(leader)?.doneEnd ?? 0 }))
-      const epochs = (tier?.lineage() ?? log.state.lineage)
+      const epochs = (tier?.reads.lineage() ?? log.state.lineage)
         .entries()
         .filter(({ start }, at, all) => start !== all[at + 1]?.start)
         .slice(-EPOCHS_MAX)

@@ -1,0 +1,302 @@
+// The background work on a partition's archive: uploads, cleanup, merges and sweeps of orphans in
+// the primary store, and the copies to secondary stores. tier.ts schedules these tasks.
+//
+// In a cluster the previous leader may still be running, so the first upload fences it.
+import type { Offset } from '../../base/units.ts'
+import { OperatingError } from '../../base/errors.ts'
+import type { ScrubbedArchive } from '../audit/scrubber.ts'
+import { saveLocalManifest } from '../bucket/local-manifest.ts'
+import { OrphanSweeps } from '../audit/orphan-sweep.ts'
+import { departureText } from '../manifest/departure.ts'
+import { archiveEnd } from '../manifest/manifest.ts'
+import type { Mirror } from '../mirror/mirror.ts'
+import type { Sweep } from '../mirror/sweep.ts'
+import type { Uploaded } from '../upload/uploader.ts'
+import { taskOf, type Task } from '../tier-task.ts'
+import { runAllInOrder, type Retryable } from '../failure-backoff.ts'
+import type { ArchiveState } from './state.ts'
+
+/** Compaction waits at least this long for a tier that makes no progress. */
+const UPLOAD_WAIT_MS_MIN = 60_000
+
+const NOTHING: Uploaded = { segments: 0, bytes: 0 }
+
+/** The tasks of one partition. Each names `Tier` as its owner. */
+export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
+  readonly #state: ArchiveState
+  readonly #tier: Tier
+  /** The upload, cleanup, merge and orphan tasks, in that order. */
+  readonly #primaryTasks: readonly Task<Tier>[]
+  readonly #mirrorTasks = new Map<Mirror | Sweep, Task<Tier>>()
+  readonly #orphanSweeps: OrphanSweeps
+  /** The manifest with which uploads began to delay compaction, and the monotonic time. */
+  #delaying: { readonly nonce: string; readonly sinceMs: number } | null = null
+  /** Nonce of the manifest that is cached on local disk. */
+  #savedNonce: string | null
+  #hasWarned = false
+  /** Whether a step has found the archive foreign. It spares each append that test. */
+  #wasForeign = false
+
+  constructor(state: ArchiveState, tier: Tier, savedNonce: string | null) {
+    this.#state = state
+    this.#tier = tier
+    this.#savedNonce = savedNonce
+    this.#orphanSweeps = new OrphanSweeps(state.context)
+    const done = (work: Promise<void>): Promise<Uploaded> => work.then(() => NOTHING)
+    this.#primaryTasks = [
+      this.#primaryTask({
+        isSerial: false,
+        hasWork: (limit) => this.hasWork(limit),
+        step: (limit) => this.step(limit),
+      }),
+      this.#primaryTask({
+        isSerial: false,
+        hasWork: () => this.#needsCleanup,
+        step: () => done(this.cleanUp()),
+      }),
+      this.#primaryTask({
+        isSerial: true,
+        hasWork: () => this.#state.isWritable && this.#state.uploader.mergeable,
+        step: () => done(this.#merge()),
+      }),
+      this.#primaryTask({
+        isSerial: false,
+        hasWork: () => this.#state.isWritable && this.#hasOrphans(tier),
+        step: () => done(this.#sweep(tier)),
+      }),
+    ]
+  }
+
+  #primaryTask(work: Pick<Task<Tier>, 'isSerial' | 'hasWork' | 'step'>): Task<Tier> {
+    const target = {
+      store: () => this.#state.primary.tierStore,
+      manifest: () => this.#state.manifest,
+    }
+    return taskOf(this.#tier, target, { ...work, isPrimary: true })
+  }
+
+  /** Why the leader must take no records, or null. They would get the offsets of archived ones. */
+  get refusal(): string | null {
+    const state = this.#state
+    return this.#wasForeign && state.isForeign ? departureText(state.name, state.departure) : null
+  }
+
+  /** All tasks of this partition, for the primary, the mirrors and the stores being emptied. */
+  tasks(): Task<Tier>[] {
+    if (this.#state.permit.isRevoked) return []
+    const all = [...this.#primaryTasks]
+    if (this.#state.isForeign) return all
+    for (const mirror of this.#state.replicas.mirrors()) {
+      all.push(
+        this.#mirrorTask(
+          mirror,
+          () => mirror.hasWork() || (mirror.isCurrent && this.#hasOrphans(mirror)),
+          () => this.#mirror(mirror),
+        ),
+      )
+    }
+    for (const sweep of this.#state.replicas.sweeps()) {
+      const step = async (): Promise<Uploaded> => {
+        await sweep.step()
+        return NOTHING
+      }
+      all.push(this.#mirrorTask(sweep, () => sweep.hasWork(), step))
+    }
+    return all
+  }
+
+  async #mirror(mirror: Mirror): Promise<Uploaded> {
+    const copied = await mirror.step()
+    if (mirror.isCurrent && this.#hasOrphans(mirror)) await this.#sweep(mirror)
+    return copied
+  }
+
+  get #isCompacted(): boolean {
+    return (
+      this.#state.log.settings.compaction !== null || this.#state.manifest?.compacted !== undefined
+    )
+  }
+
+  /** Whether the archive has garbage at all, and a scan for its orphans is due. */
+  #hasOrphans(archive: ScrubbedArchive): boolean {
+    const { sequence = 0, logStart = 0 } = this.#state.manifest ?? {}
+    const isTrimmed = logStart > 0 && this.#orphanSweeps.isSettled
+    const hasGarbage = this.#isCompacted || this.#state.primary.garbage.hasCollected || isTrimmed
+    return hasGarbage && sequence > 0 && this.#orphanSweeps.of(archive).isDue
+  }
+
+  #sweep(archive: ScrubbedArchive): Promise<void> {
+    const scope = { isCompacted: this.#isCompacted, logStart: this.#state.manifest?.logStart ?? 0 }
+    return this.#orphanSweeps.of(archive).run(archive, scope)
+  }
+
+  /**
+   * The offset below which the log may be compacted now. Compaction waits for uploads, because one
+   * that overtakes them forces a replacement. It does not wait long for a failing store.
+   */
+  compactionLimit(limit: Offset): number {
+    const { manifest } = this.#state
+    const { archive } = this.#state.log.settings
+    const { claimed, hold } = this.#state.primary.tierStore
+    if (manifest === null || archive === null || !claimed || hold !== null) return Infinity
+    const isReplacing = this.#state.uploader.replacer.isDue(manifest)
+    if (!isReplacing && !this.#state.uploader.hasWork(limit)) {
+      this.#delaying = null
+      return Infinity
+    }
+    const nowMs = this.#state.context.clock.monotonicMs()
+    const { nonce } = manifest
+    if (this.#delaying?.nonce !== nonce) this.#delaying = { nonce, sinceMs: nowMs }
+    const waitMs = Math.max(archive.lagMaxMs, UPLOAD_WAIT_MS_MIN)
+    if (nowMs - this.#delaying.sinceMs >= waitMs) return Infinity
+    return isReplacing ? 0 : archiveEnd(manifest)
+  }
+
+  #mirrorTask(
+    worker: Mirror | Sweep,
+    hasWork: Task<Tier>['hasWork'],
+    step: () => Promise<Uploaded>,
+  ): Task<Tier> {
+    const known = this.#mirrorTasks.get(worker)
+    if (known !== undefined) return known
+    const { tierStore, archive } = worker.replica
+    const target = { store: () => tierStore, manifest: () => archive.manifest }
+    const task = taskOf(this.#tier, target, { isPrimary: false, isSerial: false, hasWork, step })
+    this.#mirrorTasks.set(worker, task)
+    return task
+  }
+
+  /** Whether `step` has something to do. */
+  hasWork(limit: Offset): boolean {
+    if (this.#state.archive.fenced !== null || !this.#state.primary.tierStore.claimed) return false
+    if (this.#state.archive.isSuperseded || this.#state.isForeign || this.#mustFence(limit))
+      return true
+    if (!this.#state.isLoaded || this.#state.startFor(limit) > this.#state.log.logStart) return true
+    return this.#state.replicas.canMove || this.#hasUploads(limit)
+  }
+
+  #hasUploads(limit: Offset): boolean {
+    const { manifest } = this.#state.archive
+    if (this.#state.uploader.hasWork(limit)) return true
+    return manifest !== null && this.#state.uploader.replacer.isDue(manifest)
+  }
+
+  /** Whether an earlier leader could still replace the head. An idle partition needs no head. */
+  #mustFence(limit: Offset): boolean {
+    const { manifest } = this.#state.archive
+    if (manifest === null || !this.#state.hasPredecessor) return false
+    if (manifest.sequence === 0) return this.#state.isRewound || this.#hasUploads(limit)
+    return manifest.writerEpoch < this.#state.owner.epoch
+  }
+
+  /** Whether `cleanUp` has work. */
+  get #needsCleanup(): boolean {
+    if (!this.#state.isWritable) return false
+    const isDue = this.#state.replicas.repair.isDue || this.#state.primary.garbage.isDue()
+    return isDue || this.#isTrimmable || this.#isUnsaved
+  }
+
+  /** Whether the manifest cached on local disk is out of date. */
+  get #isUnsaved(): boolean {
+    const { manifest } = this.#state.archive
+    return manifest !== null && manifest.sequence > 0 && manifest.nonce !== this.#savedNonce
+  }
+
+  /** Whether the manifest has records below the log start, which a restore would bring back. */
+  get #isTrimmable(): boolean {
+    const { manifest } = this.#state
+    const oldest = manifest?.pages[0] ?? manifest?.entries[0]
+    if (manifest === null || oldest === undefined) return false
+    return oldest.end <= this.#state.log.logStart || manifest.logStart < this.#state.log.logStart
+  }
+
+  /** Uploads segments below `limit`. Cleanup and merging run separately and cannot delay it. */
+  async step(limit: Offset): Promise<Uploaded> {
+    const loaded = await this.#state.load()
+    const { archive, garbage } = this.#state.primary
+    // A deposed leader must get the `fenced` error even if it has nothing to upload.
+    if (archive.isSuperseded) await archive.confirm()
+    if (this.#mustFence(limit) && !this.#state.isForeign) await archive.fencePredecessors()
+    this.#wasForeign = this.#state.isForeign
+    if (this.refusal !== null) throw new OperatingError('refused', this.refusal)
+    if (limit > archiveEnd(loaded) && this.#state.log.settings.archive !== null) {
+      await this.#state.context.barrier?.(this.#state.primary.tierStore, this.#state.owner.topicId)
+    }
+    this.#state.permit.check()
+    await this.#state.log.advanceLogStart(this.#state.startFor(limit))
+    this.#warnOfEvicted()
+    // Move the primary only if the target is current. Until then its mirror task catches it up.
+    const { canMove } = this.#state.replicas
+    const uploader = this.#state.uploader
+    let uploaded: Uploaded
+    try {
+      uploaded = await uploader.step(limit)
+      for (const trimmed of uploader.takeTrimmed()) await garbage.addTrimmed(trimmed)
+      uploaded = await this.#replace(limit, uploaded)
+    } catch (error) {
+      this.#orphanSweeps.request()
+      throw error
+    }
+    if (canMove) await this.#state.replicas.move()
+    this.#state.updatePrimary()
+    return uploaded
+  }
+
+  /** Compaction reads only the disk, so the bucket keeps deleted values below the local start. */
+  #warnOfEvicted(): void {
+    const { logStart, localStart, settings } = this.#state.log
+    if (this.#hasWarned || settings.compaction === null || localStart <= logStart) return
+    this.#hasWarned = true
+    this.#state.context.log('warn', 'archived records are not compacted', {
+      topic: this.#state.owner.topicName,
+      partition: this.#state.owner.partition,
+      below: localStart,
+      fix: 'to erase deleted values, copy the topic or delete the records below that offset',
+    })
+  }
+
+  /** Replaces the archive of a compacted log if that is due. Adds its uploads to `uploaded`. */
+  async #replace(limit: Offset, uploaded: Uploaded): Promise<Uploaded> {
+    const { replacer } = this.#state.uploader
+    const { manifest } = this.#state.archive
+    this.#state.permit.check()
+    if (manifest === null || !replacer.isDue(manifest)) {
+      if (replacer.pending.size > 0) this.#orphanSweeps.request()
+      replacer.forget()
+      return uploaded
+    }
+    const added = await replacer.step(manifest, limit)
+    if (added === null) return uploaded
+    this.#orphanSweeps.request()
+    const bytes = added.reduce((sum, { dataLength }) => sum + dataLength, uploaded.bytes)
+    return { segments: uploaded.segments + added.length, bytes }
+  }
+
+  /** Repairs objects, trims the manifest, caches it on disk and deletes expired garbage. */
+  async cleanUp(): Promise<void> {
+    const { archive, garbage } = this.#state.primary
+    const replicas = [
+      this.#state.primary,
+      ...this.#state.replicas.mirrors().map(({ replica }) => replica),
+    ]
+    await runAllInOrder([
+      () => this.#state.replicas.repair.run(replicas),
+      () => garbage.trim(archive, this.#state.log.logStart),
+      () => this.#save(),
+      () => garbage.collect(archive),
+    ])
+  }
+
+  async #save(): Promise<void> {
+    const { manifest } = this.#state.archive
+    // A closed log may belong to a deleted topic whose directory is being removed.
+    if (manifest === null || !this.#isUnsaved || this.#state.isGone) return
+    await saveLocalManifest(this.#state.context, manifest)
+    this.#savedNonce = manifest.nonce
+  }
+
+  async #merge(): Promise<void> {
+    const { garbage } = this.#state.primary
+    garbage.addEntries(await this.#state.uploader.mergeOnce())
+  }
+}
