@@ -146,8 +146,8 @@ export class ArchiveReads {
     // A search by time in another bucket would silently skip the archived records.
     throw new OperatingError(
       'refused',
-      `Cannot read ${this.#state.name}: the archived records are in another store; give all brokers ` +
-        'the same --store',
+      `Cannot read ${this.#state.name}: the archived records are in another store; give all ` +
+        'brokers the same --store',
     )
   }
 }

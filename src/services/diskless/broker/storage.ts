@@ -7,7 +7,7 @@ import { ERA_PROPERTY, floorIn } from '../../../cluster/decide/storage-mode.ts'
 import { lazy } from '../../../flow/lazy.ts'
 import { expand } from '../core/expand.ts'
 import { NO_PACKS, type PackSource } from '../core/pack.ts'
-import { readReal } from '../core/real-reader.ts'
+import { readReal } from './real-reader.ts'
 import { revivalOf } from './revival.ts'
 import type { DisklessService } from './service.ts'
 
