@@ -9,7 +9,7 @@ import { demand } from '../../admin/actor.ts'
 import { unknownTopic } from '../../cluster-log/partition-lookup.ts'
 import type { DescribedSetting } from '../../metadata/config-view.ts'
 import { succeeded, type AdminCall, type Area } from '../call.ts'
-import { costOf, WRITTEN } from './cost.ts'
+import { costOf, WRITTEN } from '../../../services/diskless/broker/admin.ts'
 import { listPartitions, PAGE } from './partitions.ts'
 import { listTopics, measure, summaryOf, USAGE } from './summaries.ts'
 

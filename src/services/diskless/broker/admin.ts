@@ -6,7 +6,7 @@ import { standInOf } from '../../../cluster/placement/stand-in.ts'
 import type { TopicCost } from '../../../ports/admin/topics.ts'
 import { compareModes, type Rates, type Workload } from '../../../tier/cost/modes.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
-import { task, type Reach, type Scope, type Task } from '../call.ts'
+import { task, type Reach, type Scope, type Task } from '../../../broker/http-admin/call.ts'
 
 type Written = Rates & { readonly topicId: string; readonly index: number }
 
