@@ -55,7 +55,7 @@ export class CachedTopic {
   }
 
   /** Whether an append waits for an upload to the bucket. */
-  get isDiskless(): boolean {
+  get awaitsUploads(): boolean {
     return this.info.settings['storage.mode']?.trim() === 'bucket'
   }
 

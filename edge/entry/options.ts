@@ -38,7 +38,7 @@ export interface GatewayOptions {
   readonly brokers: readonly string[]
   /** Whether to also use the addresses that the brokers advertise. Defaults to true. */
   readonly discovery?: boolean
-  /** The `broker.rack` of the brokers that serve this gateway's diskless topics. */
+  /** The `broker.rack` of the brokers that this gateway takes as stand-ins for leaders. */
   readonly zone?: string | undefined
   readonly security?: GatewaySecurity
   readonly metrics?: GatewayMetrics

@@ -3,7 +3,7 @@
 // append is in flight. A thousand one-record requests thus cost a few appends, and each gets its
 // own offsets. A partition has at most one append in flight, which preserves order.
 //
-// An append to a diskless topic waits for an upload, so one queue would pass only four batches a
+// If each append waits for an upload to the bucket, one queue would pass only four batches a
 // second. Such a partition has several queues. A request stays in one, and keeps its own order.
 //
 //   idle ──first records──▶ gathering ──end of the turn──▶ appending ──queue empty──▶ idle
@@ -22,8 +22,8 @@ const WAITING_BYTES_MAX = 256 * MiB
 /** Maximum number and size of pooled batch writers. */
 const WRITERS_MAX = 16
 const WRITER_BYTES_MAX = 2 * MiB
-/** The queues of a diskless partition. */
-const DISKLESS_QUEUES = 8
+/** The queues of a partition whose appends wait for uploads. */
+const UPLOAD_QUEUES = 8
 
 /** The result of one request on one partition. */
 export interface Outcome {
@@ -94,7 +94,7 @@ export class Batcher {
     to: AppendPlace,
     records: Records,
     batchBytesMax: number,
-    isDiskless = false,
+    awaitsUploads = false,
   ): Promise<Outcome> {
     if (this.#waitingBytes > WAITING_BYTES_MAX) {
       const failure = new OperatingError('retry', 'The append queue is full: try again later')
@@ -104,7 +104,7 @@ export class Batcher {
     return new Promise((settle) => {
       const waiter: Waiter = { records, at: 0, ranges: [], settle }
       const partition = `${to.expectedId ?? to.topic}/${to.partition}`
-      const name = isDiskless ? this.#shortestQueue(partition) : partition
+      const name = awaitsUploads ? this.#shortestQueue(partition) : partition
       const queue = this.#queues.get(name)
       if (queue !== undefined) {
         queue.batchBytesMax = batchBytesMax
@@ -124,7 +124,7 @@ export class Batcher {
 
   #shortestQueue(partition: string): string {
     const lengthOf = (name: string): number => this.#queues.get(name)?.waiting.length ?? 0
-    const names = Array.from({ length: DISKLESS_QUEUES }, (_, at) => `${partition}/${at}`)
+    const names = Array.from({ length: UPLOAD_QUEUES }, (_, at) => `${partition}/${at}`)
     return names.reduce((best, name) => (lengthOf(name) < lengthOf(best) ? name : best))
   }
 

@@ -296,7 +296,7 @@ export class ProduceHandler {
     const { batchBytesMax } = topic
     if (idempotency === null) {
       const batcher = this.#deps.isolated === true ? new Batcher(this.#deps) : this.#batcher
-      return batcher.append(to, records, batchBytesMax, topic.isDiskless)
+      return batcher.append(to, records, batchBytesMax, topic.awaitsUploads)
     }
     try {
       const target = { to, topic: topic.info, batchBytesMax }

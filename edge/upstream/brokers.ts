@@ -102,7 +102,7 @@ const UNTRUSTED = 'has a certificate that is expired, for another host or not si
 export interface BrokersOptions extends TopologyOptions {
   /** Marks a Worker, which cannot tell a refused connection from a lost response. */
   readonly isolated?: boolean
-  /** The `broker.rack` of the brokers that serve this gateway's diskless topics. */
+  /** The `broker.rack` of the brokers that this gateway takes as stand-ins for leaders. */
   readonly zone?: string | undefined
   /** Receives each `ROUTING.stores` header. */
   readonly onStores?: ((text: string) => void) | undefined

@@ -69,7 +69,7 @@ export interface ClusterRules {
   readonly spreadMovesMax: number
   /** The broker's object store, if any. A `local` one is a folder that no other broker sees. */
   readonly store?: 'given' | 'local' | undefined
-  /** Whether new topics are diskless. */
+  /** Whether new topics get `storage.mode=bucket`. */
   readonly defaultsToBucket?: boolean
 }
 

@@ -13,7 +13,7 @@ export const ROUTING = {
   route: 'stratalog-route',
   /** Request: the id of the intended cluster; any other responds with 421. Response: its id. */
   cluster: 'stratalog-cluster',
-  /** Request: the gateway's zone. For a diskless topic, `leader` then names a broker there. */
+  /** Request: the gateway's zone. `leader` then names the partition's stand-in, if it has one. */
   zone: 'stratalog-zone',
   /** Response: the advertised `host:port` of the partition's leader. */
   leader: 'stratalog-leader',

@@ -21,7 +21,7 @@ import { topicConflicts } from './topic-conflicts.ts'
 import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
 import type { TopicSettings } from './topic-values.ts'
 import { quorumOf, topicValues } from './topic-values.ts'
-import { isDiskless } from '../cluster/decide/storage-mode.ts'
+import { isImpliedByMode } from '../cluster/decide/storage-mode.ts'
 
 /** Setting values by name. The map must not change, because caches use its identity as key. */
 export type ConfigMap = ReadonlyMap<string, string>
@@ -248,7 +248,7 @@ export class Settings {
     if (own !== null) {
       return { setting, value: own, source: ownSource, layers }
     }
-    if (setting.name === 'remote.storage.enable' && isDiskless(configs))
+    if (isImpliedByMode(configs, setting.name))
       return { setting, value: 'true', source: ConfigSource.DEFAULT, layers: [] }
     const first = inherited[0]
     if (first === undefined) {

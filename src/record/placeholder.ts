@@ -24,7 +24,7 @@ export const PLACEHOLDER_BYTES = 86
 
 /** Identifies a pack within one life of a cluster. */
 export interface PackId {
-  /** Packs are collected by era. See services/diskless/core/eras.ts. */
+  /** Packs are collected by era, a counter that the controller raises. */
   readonly era: number
   /** 16 random hex digits. */
   readonly nonce: string

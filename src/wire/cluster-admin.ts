@@ -117,7 +117,7 @@ export const ClusterAction = {
   PLAN_ADOPTION: 10,
 } as const
 
-/** Asks the leader of a diskless partition for the batches in `[from, to)` whose packs are lost. */
+/** Asks a partition's leader for the placeholders in `[from, to)` whose packs are lost. */
 export interface LossQuery {
   readonly topic: string
   readonly index: number

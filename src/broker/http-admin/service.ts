@@ -5,6 +5,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
 import { failureOf } from '../../peer/calls.ts'
 import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin/routes.ts'
+import { COSTS } from '../../services/diskless/broker/admin.ts'
 import { GROUPS } from '../../services/groups/broker/admin/handlers.ts'
 import { LINKS } from '../../services/links/broker/admin.ts'
 import { TRANSACTIONS } from '../../services/transactions/broker/admin/handlers.ts'
@@ -21,6 +22,7 @@ const AREAS: readonly { routes: object; tasks?: readonly Task<never, unknown>[] 
   CLUSTER,
   SECURITY,
   TOPICS,
+  COSTS,
   GROUPS,
   TRANSACTIONS,
   LINKS,

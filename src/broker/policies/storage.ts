@@ -103,6 +103,8 @@ export interface StoragePolicy {
   load(): Promise<RemoteStorage>
   /** Whether the cluster has ever had a topic with remote records. */
   isInUse(): boolean
+  /** Whether a topic is set to keep its new records remote. */
+  hasTopics(): boolean
   /** Runs before this cluster takes a bucket that may hold another history's records. */
   beforeTakeover(bucket: ClaimedStore, isAdopted: boolean): Promise<void>
 }

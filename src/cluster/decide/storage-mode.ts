@@ -60,6 +60,10 @@ export const deletedTopicsIn = (image: ClusterImage): string[] =>
 /** Whether a topic's settings send new records to the bucket first. */
 export const isDiskless = (configs: ConfigMap): boolean => configs.get(MODE)?.trim() === 'bucket'
 
+/** Whether a topic's mode turns this setting on, although the topic has no override for it. */
+export const isImpliedByMode = (configs: ConfigMap, name: string): boolean =>
+  name === TIERED && isDiskless(configs)
+
 /** Whether a topic is diskless or has ever been. */
 export const mayHavePlaceholders = (image: ClusterImage, topic: TopicImage | undefined): boolean =>
   topic !== undefined &&

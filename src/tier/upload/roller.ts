@@ -1,6 +1,6 @@
 // Rolls an active segment once its first batch is `tier.upload.max.lag.ms` old, so that it can be
-// archived. Each roll costs a few PUTs. Quiet diskless partitions therefore take turns, the oldest
-// first, and ten thousand of them cost no more than a hundred.
+// archived. Each roll costs a few PUTs. Quiet partitions that `mayLag` therefore take turns, the
+// oldest first, and ten thousand of them cost no more than a hundred.
 import { KiB } from '../../base/units.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 

@@ -9,7 +9,6 @@ import { demand } from '../../admin/actor.ts'
 import { unknownTopic } from '../../cluster-log/partition-lookup.ts'
 import type { DescribedSetting } from '../../metadata/config-view.ts'
 import { succeeded, type AdminCall, type Area } from '../call.ts'
-import { costOf, WRITTEN } from '../../../services/diskless/broker/admin.ts'
 import { listPartitions, PAGE } from './partitions.ts'
 import { listTopics, measure, summaryOf, USAGE } from './summaries.ts'
 
@@ -23,7 +22,10 @@ function nameOf({ param }: Call): string {
 }
 
 /** Checks the right first, so that a refusal does not tell whether the topic exists. */
-async function topicOf(call: Call, operation: number = Operation.DESCRIBE): Promise<TopicImage> {
+export async function topicOf(
+  call: Call,
+  operation: number = Operation.DESCRIBE,
+): Promise<TopicImage> {
   const { member, log } = call.broker
   const name = nameOf(call)
   if (call.access.allows(operation, TOPIC, name)) {
@@ -68,9 +70,9 @@ function settingOf(
   }
 }
 
-/** The routes of topics. */
-export const TOPICS: Area<types.TopicRoutes> = {
-  tasks: [USAGE, PAGE, WRITTEN],
+/** The routes of topics. A service answers for their cost. */
+export const TOPICS: Area<Omit<types.TopicRoutes, 'GET /v1/admin/topics/{topic}/cost'>> = {
+  tasks: [USAGE, PAGE],
   routes: {
     'GET /v1/admin/topics': (call) => listTopics(call, call.query),
 
@@ -97,12 +99,6 @@ export const TOPICS: Area<types.TopicRoutes> = {
         assignments: null,
       }
       succeeded((await call.admin.topics.grow([growth]))[0])
-    },
-
-    'GET /v1/admin/topics/{topic}/cost': async (call) => {
-      // The result depends on the traffic of other topics.
-      demand(call, Operation.DESCRIBE)
-      return costOf(call, await topicOf(call))
     },
 
     'GET /v1/admin/topics/{topic}/settings': async (call) => {

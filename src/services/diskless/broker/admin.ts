@@ -1,17 +1,26 @@
 // Prices a topic's measured traffic in both storage modes. The leaders give the rates, and the
 // metadata gives the zones.
+import { demand } from '../../../broker/admin/actor.ts'
+import { topicOf } from '../../../broker/http-admin/topics/routes.ts'
 import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { standInOf } from '../../../cluster/placement/stand-in.ts'
-import type { TopicCost } from '../../../ports/admin/topics.ts'
+import type { TopicCost, TopicRoutes } from '../../../ports/admin/topics.ts'
+import { Operation } from '../../../security/acl/acl.ts'
 import { compareModes, type Rates, type Workload } from '../../../tier/cost/modes.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
-import { task, type Reach, type Scope, type Task } from '../../../broker/http-admin/call.ts'
+import {
+  task,
+  type Reach,
+  type Scope,
+  type Task,
+  type Area,
+} from '../../../broker/http-admin/call.ts'
 
 type Written = Rates & { readonly topicId: string; readonly index: number }
 
 /** The written partitions that a broker leads, of one topic and of all diskless ones. */
-export const WRITTEN: Task<string, Written[]> = task('topics.written', ({ broker }, id) =>
+const WRITTEN: Task<string, Written[]> = task('topics.written', ({ broker }, id) =>
   [...broker.partitions.replicas()].flatMap((replica) => {
     const { topicId, index } = replica.identity
     if (topicId !== id && broker.partitions.byId(topicId)?.storage !== 'bucket') return []
@@ -50,7 +59,7 @@ function trafficOf(image: ClusterImage, topic: TopicImage, written: readonly Wri
 }
 
 /** Asks all brokers for their rates, and compares the modes. */
-export async function costOf(call: Scope & Reach, topic: TopicImage): Promise<TopicCost> {
+async function costOf(call: Scope & Reach, topic: TopicImage): Promise<TopicCost> {
   const { member, settings } = call.broker
   const { answers, missing } = await call.everywhere(WRITTEN, topic.id)
   const image = member.image()
@@ -78,4 +87,16 @@ export async function costOf(call: Scope & Reach, topic: TopicImage): Promise<To
     modes: compareModes(load, prices),
     warnings,
   }
+}
+
+/** The route of a topic's cost. */
+export const COSTS: Area<Pick<TopicRoutes, 'GET /v1/admin/topics/{topic}/cost'>> = {
+  tasks: [WRITTEN],
+  routes: {
+    'GET /v1/admin/topics/{topic}/cost': async (call) => {
+      // The result depends on the traffic of other topics.
+      demand(call, Operation.DESCRIBE)
+      return costOf(call, await topicOf(call))
+    },
+  },
 }

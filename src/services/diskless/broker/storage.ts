@@ -3,7 +3,7 @@
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { OnDemand } from '../../../broker/assembly/on-demand.ts'
 import type { StoragePolicy } from '../../../broker/policies/storage.ts'
-import { ERA_PROPERTY, floorIn } from '../../../cluster/decide/storage-mode.ts'
+import { ERA_PROPERTY, floorIn, isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import { lazy } from '../../../flow/lazy.ts'
 import { expand } from '../core/expand.ts'
 import { NO_PACKS, type PackSource } from '../core/pack.ts'
@@ -47,6 +47,8 @@ export function storagePolicy(broker: Shared, diskless: OnDemand<DisklessService
     loaded: diskless.loaded,
     load: diskless.service,
     isInUse: () => isInUse(broker),
+    hasTopics: () =>
+      [...broker.member.image().allTopics()].some(({ configs }) => isDiskless(configs)),
     async beforeTakeover(...call) {
       if (isInUse(broker)) await diskless.with(({ forks }) => forks.leaveEras(...call))
     },

@@ -4,7 +4,7 @@
 // A setting that a user gives a mirror is that cluster's own, and the role records it. It stays
 // through a failover, and does not follow to the former source. A mirror can thus keep its records
 // longer than its source. A change on the writable topic makes the setting follow again.
-import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
+import { isImpliedByMode } from '../../../cluster/decide/storage-mode.ts'
 import type { ConfigEntry } from '../../../cluster/decision.ts'
 import type { ConfigMap } from '../../../cluster/image.ts'
 import { FIXED } from '../../../cluster/links/rules.ts'
@@ -64,9 +64,8 @@ const impliedOf = (configs: ConfigMap, role: Role | undefined): string[] =>
 
 /** Describes a topic of this cluster. */
 export function describeSettings(all: Settings, configs: ConfigMap, role?: Role): Described {
-  // A diskless topic is tiered without the override, and its mirror must be tiered too.
-  const isStated = (name: string): boolean =>
-    configs.has(name) || (name === 'remote.storage.enable' && isDiskless(configs))
+  // The storage mode does not follow, so a mirror needs the settings that it implies.
+  const isStated = (name: string): boolean => configs.has(name) || isImpliedByMode(configs, name)
   const entries = all
     .describeTopic(configs)
     .flatMap(({ setting: { name }, value }) =>

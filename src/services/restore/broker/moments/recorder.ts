@@ -4,7 +4,6 @@
 // one by the rules of core/cut.ts. This file has the schedule and the metric.
 import { OperatingError } from '../../../../base/errors.ts'
 import { partitionKey } from '../../../../base/partition-key.ts'
-import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
 import { backoffMs } from '../../../../flow/backoff.ts'
 import type { Cancel } from '../../../../ports/clock.ts'
 import type { Labels } from '../../../../ports/telemetry.ts'
@@ -19,8 +18,8 @@ import { StoreMoments } from './store-moments.ts'
 const STANDBY_MS = 500
 /** A failed capture may have delayed commits, so its retries back off up to the interval. */
 const RETRY_MS = 500
-/** The longest interval while there are diskless topics. Their cut waits for no archive. */
-const DISKLESS_MS = 20_000
+/** The longest interval while topics have remote records. Their cut waits for no archive. */
+const REMOTE_MS = 20_000
 /** A failover fails a few captures. Only a longer series is logged. */
 const QUIET_FAILURES = 6
 
@@ -69,17 +68,17 @@ export class Recorder {
   }
 
   get #intervalMs(): number {
-    const { member, settings } = this.#deps
-    const hasDiskless = [...member.image().allTopics()].some(({ configs }) => isDiskless(configs))
-    return Math.min(settings.broker.tierSnapshotMs, hasDiskless ? DISKLESS_MS : Infinity)
+    const { partitions, settings } = this.#deps
+    const hasRemote = partitions.policies.storage.hasTopics()
+    return Math.min(settings.broker.tierSnapshotMs, hasRemote ? REMOTE_MS : Infinity)
   }
 
   #schedule(delayMs: number): void {
     const { ports, settings } = this.#deps
     if (this.#isClosed) return
-    const stepMs = Math.min(delayMs, settings.broker.tierSnapshotMs, DISKLESS_MS)
+    const stepMs = Math.min(delayMs, settings.broker.tierSnapshotMs, REMOTE_MS)
     this.#cancel = ports.clock.after(stepMs, () => {
-      // The first diskless topic cuts a long pause short.
+      // The first such topic ends a long pause early.
       if (stepMs < delayMs && stepMs < this.#intervalMs) return this.#schedule(delayMs - stepMs)
       this.#running = this.#round().then((pauseMs) => this.#schedule(pauseMs))
       this.#deps.background('record a moment', this.#running)

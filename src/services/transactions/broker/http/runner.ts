@@ -222,7 +222,7 @@ export class Runner {
       try {
         for (const { batch, ...place } of list) {
           const stamped = inTransaction(batch, session, this.#deps.ports.crypto, sequence)
-          // One upload after the other would time a diskless topic's transaction out.
+          // If each append waits for an upload, one after the other would time out.
           const appending = client.append(session, place, stamped, { after: ranges.at(-1) })
           ranges.push(
             appending.then(({ baseOffset, endOffset }) => ({ ...place, baseOffset, endOffset })),
