@@ -9,22 +9,16 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
 import type { Producer } from 'kafkajs'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { OperatingError, UsageError } from '../src/base/errors.ts'
 import { connect } from '../src/client/client.ts'
 import { startBroker } from '../src/main.ts'
 import type { RunningBroker, StartBrokerOptions } from '../src/main.ts'
-import { newFolder, removeFolder } from './support/folders.ts'
+import { suiteFolder } from './support/scratch.ts'
 
 const free = { host: '127.0.0.1', port: 0 }
 const main = fileURLToPath(new URL('../src/main.ts', import.meta.url))
-let folder: string
-
-beforeAll(async () => {
-  folder = newFolder('main')
-})
-
-afterAll(() => removeFolder(folder))
+const folder = suiteFolder()
 
 const client = (broker: RunningBroker, retries = 5): Kafka =>
   new Kafka({

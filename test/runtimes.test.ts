@@ -1,70 +1,29 @@
 // Runs a broker process on each runtime with Kafka clients and the command line. Acknowledged
 // records must survive `kill -9`, and SIGTERM must give exit code 0.
-import { spawn } from 'node:child_process'
-import type { ChildProcess } from 'node:child_process'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Kafka, logLevel } from 'kafkajs'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { services } from '../src/cli/wiring.ts'
 import { Queue } from '../src/client/client.ts'
+import { startProcess, type BrokerProcess } from './support/broker-process.ts'
 import { runCli } from './support/cli.ts'
-import { newFolder, removeFolder } from './support/folders.ts'
-import { LAUNCHER } from './support/launcher.ts'
+import { suiteFolder } from './support/scratch.ts'
 
-/** Allows for a cold runtime cache on a busy machine. */
-const START_MS = 60_000
-let folder: string
+const folder = suiteFolder()
 
-beforeAll(async () => {
-  folder = newFolder('runtimes')
-})
+const start = (runtime: string, dataDir: string, more: object = {}): Promise<BrokerProcess> =>
+  startProcess(dataDir, { env: { STRATALOG_RUNTIME: runtime, ...more } })
 
-afterAll(() => removeFolder(folder))
-
-interface Running {
-  readonly bootstrap: string
-  readonly http: string
-  readonly child: ChildProcess
-  /** Resolves with the exit code, signal and stderr. */
-  readonly ended: Promise<{ code: number | null; signal: string | null; err: string }>
-}
-
-function start(runtime: string, dataDir: string, more: object = {}): Promise<Running> {
-  const args = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
-  const env = { ...process.env, STRATALOG_RUNTIME: runtime, ...more }
-  const child = spawn(LAUNCHER, args, { env, stdio: ['ignore', 'pipe', 'pipe'] })
-  let out = ''
-  let err = ''
-  child.stderr.on('data', (chunk: Uint8Array) => (err += String(chunk)))
-  const ended: Running['ended'] = new Promise((resolve) =>
-    child.once('close', (code, signal) => resolve({ code, signal, err })),
-  )
-  return new Promise((resolve, reject) => {
-    child.stdout.on('data', (chunk: Uint8Array) => {
-      out += String(chunk)
-      const line = /^ready kafka=(\S+) http=(\S+)$/m.exec(out)
-      if (line?.[1] === undefined || line[2] === undefined) return
-      clearTimeout(late)
-      resolve({ bootstrap: line[1], http: line[2], child, ended })
-    })
-    void ended.then(() => reject(new Error(`the broker ended: ${out}${err}`)))
-    const late = setTimeout(() => {
-      child.kill('SIGKILL')
-      reject(new Error(`no ready line in time: ${out}${err}`))
-    }, START_MS).unref()
-  })
-}
-
-const kafkaOf = ({ bootstrap }: Running): Kafka =>
+const kafkaOf = ({ bootstrap }: BrokerProcess): Kafka =>
   new Kafka({ brokers: [bootstrap], logLevel: logLevel.NOTHING, retry: { initialRetryTime: 50 } })
 
-const queueOf = ({ http }: Running): Queue =>
+const queueOf = ({ http }: BrokerProcess): Queue =>
   new Queue({ url: `http://${http}`, topic: 'library', group: 'workers' })
 
 const values = Array.from({ length: 200 }, (_, i) => `value ${String(i)} ${'x'.repeat(i)}`)
 
-async function produceAsLibrary(broker: Running): Promise<void> {
+async function produceAsLibrary(broker: BrokerProcess): Promise<void> {
   const producer = kafkaOf(broker).producer({ idempotent: true, maxInFlightRequests: 1 })
   await producer.connect()
   for (let i = 0; i < values.length; i += 50) {
@@ -75,7 +34,7 @@ async function produceAsLibrary(broker: Running): Promise<void> {
 }
 
 /** Reads to the end as the group's only member, which commits what it read. */
-async function consumeAsGroup(broker: Running, groupId: string): Promise<string[]> {
+async function consumeAsGroup(broker: BrokerProcess, groupId: string): Promise<string[]> {
   const consumer = kafkaOf(broker).consumer({ groupId, sessionTimeout: 10_000 })
   await consumer.connect()
   await consumer.subscribe({ topic: 'library', fromBeginning: true })
@@ -136,9 +95,9 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       const queue = queueOf(first)
       await Promise.all(jobs.slice(1).map((job) => queue.acknowledge(job)))
 
-      first.child.kill('SIGKILL')
-      expect(await first.ended).toMatchObject({ signal: 'SIGKILL' })
-      expect((await first.ended).err).not.toContain('worker thread failed')
+      await first.end('SIGKILL')
+      expect(first.child.signalCode).toBe('SIGKILL')
+      expect(first.said()).not.toContain('worker thread failed')
       const second = await start(runtime, dataDir)
       const again = await runCli([...consume, '--bootstrap', second.bootstrap], { services })
       expect(Buffer.compare(again.bytes, whole)).toBe(0)
@@ -151,19 +110,16 @@ describe.each(['node', 'deno', 'bun'])('a broker on %s', (runtime) => {
       )
       expect(described.out).toContain(`"lag": 0`)
 
-      second.child.kill('SIGTERM')
-      expect(await second.ended).toMatchObject({ code: 0, signal: null })
+      expect(await second.end('SIGTERM')).toBe(0)
+      expect(second.child.signalCode).toBeNull()
     },
   )
 })
 
 test('A running broker saves its compile cache, so that it starts fast after a kill', async () => {
   const cache = join(folder, 'compiled')
-  const { child, ended } = await start('node', join(folder, 'cold'), { NODE_COMPILE_CACHE: cache })
-  onTestFinished(async () => {
-    child.kill('SIGKILL')
-    await ended
-  })
+  const broker = await start('node', join(folder, 'cold'), { NODE_COMPILE_CACHE: cache })
+  onTestFinished(async () => void (await broker.end('SIGKILL')))
   const saved = async (): Promise<number> => (await readdir(cache, { recursive: true })).length
   await expect.poll(saved).toBeGreaterThan(1000)
 })

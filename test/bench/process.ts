@@ -2,10 +2,10 @@
 // and memory figures come from /proc and are null without it.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, statSync } from 'node:fs'
-import { connect } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { newFolder, removeFolder } from '../support/folders.ts'
+import { listens } from '../support/ports.ts'
 
 const STOP_MS = 60_000
 const CLOCK_TICKS = 100
@@ -80,17 +80,6 @@ export async function startListening(argv: readonly string[], port: number): Pro
     await sleep(20)
   }
   return { pid: child.pid ?? 0, stop: (how) => stop(child, how) }
-}
-
-function listens(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1')
-    socket.on('connect', () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.on('error', () => resolve(false))
-  })
 }
 
 /** Runs a program and returns its stdout. Throws with stdout and stderr if it fails. */

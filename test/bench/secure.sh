@@ -11,7 +11,7 @@ cd "$work" && seq -f '%0100g' $BATCHES >input
 for at in 0 1; do
   program=${roots[at]}/bin/stratalog
   ports[at]=$("${roots[1]}/node_modules/.bin/node" --input-type=module -e \
-    "console.log(String(await (await import('${roots[1]}/test/cli/security/ports.ts')).freeBasePort()))")
+    "console.log(String(await (await import('${roots[1]}/test/support/ports.ts')).freeBasePort()))")
   "$program" secure init --dir $at --broker "127.0.0.1:${ports[at]}"
   taskset -c 0 "$program" start --config $at/broker-1/stratalog.yaml --data-dir "$work/data-$at" \
     >$at.log 2>&1 &

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import type { RunningBroker } from '../../src/main.ts'
 import { startBroker } from '../../src/main.ts'
 import type { BalancePreview } from '../../src/wire/cluster-admin.ts'
-import { freeBasePort } from './security/ports.ts'
+import { freeBasePort } from '../support/ports.ts'
 import { SecureFixture } from './security/fixture.ts'
 
 interface Plan extends BalancePreview {

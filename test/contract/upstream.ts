@@ -1,4 +1,4 @@
-// The Upstream contract. It runs against a broker both in process and over HTTP. The rig must
+// The Upstream contract. It runs against a broker both in process and over HTTP. The fixture must
 // disable topic auto-creation and keep the default topic settings.
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'

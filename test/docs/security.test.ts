@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { clientSettings } from '../../src/security/client-settings.ts'
-import { freeBasePort } from '../cli/security/ports.ts'
 import { fencedBlocks } from '../readme.ts'
+import { freeBasePort } from '../support/ports.ts'
 import { LOGINS, PAGE, PageRun } from './security-page.ts'
 
 test('every block is an example, its output, or client settings that `secure` prints', () => {

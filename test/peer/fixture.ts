@@ -26,7 +26,7 @@ const body: Schema<Body> = {
   fields: [['bytes', 'bytes']],
 }
 
-/** A method that every broker of a rig serves by returning the request. */
+/** A method that every broker of a fixture serves by returning the request. */
 export const ECHO: PeerMethod<Body, Body> = { key: 1, request: body, response: body }
 
 /** A method that tests serve themselves. */
@@ -39,7 +39,7 @@ export const addressOf = (id: number): Address => ({ host: `b${id}`, port: 9192 
 export const loggingTo = (lines: string[]): Telemetry =>
   new SimTelemetry((_, event, fields) => void lines.push(`${event} ${JSON.stringify(fields)}`))
 
-/** One broker of a rig. */
+/** One broker of a fixture. */
 export interface Node {
   readonly peers: PeerNetwork
   readonly clock: SimClock

@@ -29,7 +29,7 @@ const onDisk = (dataDir: string, settings = {}) =>
 const hasResults = (stage: Fixture, url: string, { body }: RequestInit): boolean =>
   isCommit(url) && Buffer.from(body as Uint8Array).includes(stage.output)
 
-/** Sends each request to the stage's present broker, as a changed DNS name would. */
+/** Sends each request to the fixture's present broker, as a changed DNS name would. */
 const following = (stage: Fixture) => (url: string, init: RequestInit) =>
   fetch(url.replace(new URL(url).origin, stage.url), init)
 

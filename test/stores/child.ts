@@ -1,8 +1,8 @@
 // Runs test servers as child processes. Picks a free port, waits for the server to listen, and
 // cleans up its process and files even if the test run dies first.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { listens } from '../support/ports.ts'
 
 const READY_MS = 30_000
 
@@ -68,13 +68,3 @@ async function end(child: ChildProcess): Promise<void> {
   await gone
   clearTimeout(hard)
 }
-
-const listens = (port: number): Promise<boolean> =>
-  new Promise((resolve) => {
-    const socket = connect(port, '127.0.0.1')
-    socket.once('connect', () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.once('error', () => resolve(false))
-  })

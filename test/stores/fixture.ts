@@ -39,7 +39,7 @@ export type OpenStore = (
   environment: Readonly<Record<string, string>>,
 ) => Promise<ObjectStore>
 
-/** Starts a server and returns a rig with a unique key prefix. */
+/** Starts a server and returns a fixture with a unique key prefix. */
 export async function serverFixture(
   name: StoreServerName,
   open: OpenStore = openObjectStore,
@@ -47,7 +47,7 @@ export async function serverFixture(
   return rigOn(name, await startStoreServer(name), open)
 }
 
-/** Returns a rig for a running server. Closing the rig stops the server. */
+/** Returns a fixture for a running server. Closing the fixture stops the server. */
 export function rigOn(
   name: StoreServerName,
   server: StoreServer,

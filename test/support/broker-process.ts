@@ -1,4 +1,4 @@
-// Runs a broker as a child process, for tests of file descriptor and disk space limits.
+// Runs a broker as a child process, for tests that need signals, limits or another runtime.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { LAUNCHER } from './launcher.ts'
@@ -19,13 +19,19 @@ export interface BrokerProcess {
 /** Starts a broker on free ports. Rejects with its output if it exits instead. */
 export function startProcess(
   dataDir: string,
-  options: { files?: number | null; flags?: readonly string[]; program?: string } = {},
+  options: {
+    files?: number | null
+    flags?: readonly string[]
+    program?: string
+    env?: object
+  } = {},
 ): Promise<BrokerProcess> {
   const { files = null, flags = [], program = LAUNCHER } = options
   const words = ['start', '--data-dir', dataDir, '--kafka', '127.0.0.1:0', '--http', '127.0.0.1:0']
   const limit = files === null ? '' : `ulimit -n ${String(files)} && `
   const command = ['-c', `${limit}exec "$0" "$@"`, program, ...words, ...flags]
-  const child = spawn('bash', command, { stdio: ['ignore', 'pipe', 'pipe'] })
+  const env = { ...process.env, ...options.env }
+  const child = spawn('bash', command, { env, stdio: ['ignore', 'pipe', 'pipe'] })
   let out = ''
   let err = ''
   child.stderr.on('data', (chunk: Uint8Array) => (err += String(chunk)))

@@ -27,13 +27,13 @@ export interface Service {
 }
 
 /** A column. */
-export interface Event<Site> {
+export interface Event<Fixture> {
   readonly title: string
   /** What happens, in the words of the manual. */
   readonly story: string
   /** The column whose losses this one has too. */
   readonly includes?: string
-  run(site: Site, trial: Trial): Promise<void>
+  run(site: Fixture, trial: Trial): Promise<void>
 }
 
 /** The exception of some cells. */

@@ -52,7 +52,7 @@ function slowProxy(port: number, requests: Fixture['requests']) {
   }).listen(0, '127.0.0.1')
 }
 
-/** Starts the site with default settings. */
+/** Starts the fixture with default settings. */
 export async function startFixture(): Promise<Fixture> {
   const store = await startVersityGw()
   Object.assign(process.env, store.environment)

@@ -5,7 +5,7 @@ import { expect } from 'vitest'
 import { type RunningBroker, startBroker } from '../../../src/main.ts'
 import { newFolder } from '../../support/folders.ts'
 import { type Outcome, runCli, type RunOptions } from '../../support/cli.ts'
-import { freeBasePort } from './ports.ts'
+import { freeBasePort } from '../../support/ports.ts'
 
 /** In a command line, `~` stands for the temporary folder. */
 export class SecureFixture {

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { services } from '../../../src/cli/wiring.ts'
 import { startBroker } from '../../../src/main.ts'
 import { runCli } from '../../support/cli.ts'
-import { freeBasePort } from './ports.ts'
+import { freeBasePort } from '../../support/ports.ts'
 import { SecureFixture } from './fixture.ts'
 
 test('a restore lists the users to create, and revives no replaced password', async () => {

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { startBroker } from '../../../src/main.ts'
-import { freeBasePort } from './ports.ts'
+import { freeBasePort } from '../../support/ports.ts'
 import { SecureFixture } from './fixture.ts'
 
 let stage: SecureFixture

@@ -86,7 +86,7 @@ function reportsOf(world: Fixture, image: ClusterImage, noise = () => 1): Map<nu
   return new Map(world.brokers.map(({ freeBytes }, at) => [at + 1, reportOf(at + 1, freeBytes)]))
 }
 
-/** Plans, and applies the moves to the world. */
+/** Plans, and applies the moves to the fixture. */
 function balance(world: Fixture, rules: Partial<BalanceRules> = {}, noise?: () => number): Move[] {
   const image = imageOf(world)
   const planning = new BalancePlanner(image, reportsOf(world, image, noise), {

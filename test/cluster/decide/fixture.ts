@@ -1,4 +1,4 @@
-// A controller with the real settings on a log that commits at once. The rig also plays the part of
+// A controller with the real settings on a log that commits at once. It also plays the part of
 // the brokers: it registers them, and completes moves as partition leaders would.
 import { must } from '../../../src/base/assert.ts'
 import type { BrokerIdentity } from '../../../src/cluster/decision.ts'

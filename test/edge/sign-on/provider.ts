@@ -4,7 +4,7 @@ import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer, type RequestListener } from 'node:http'
 import { Provider } from 'oidc-provider'
-import { freeBasePort } from '../../cli/security/ports.ts'
+import { freeBasePort } from '../../support/ports.ts'
 
 export const AUDIENCE = 'urn:stratalog'
 export const CLIENT_SECRET = 'the secret-of_the console'

@@ -10,9 +10,9 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Producer, connect, type ConnectOptions } from '../../../src/client/client.ts'
 import { trustingFetch } from '../../../src/platform/http/trusting-fetch.ts'
-import { freeBasePort } from '../../cli/security/ports.ts'
 import { startStoreServer } from '../../stores/server.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
+import { freeBasePort } from '../../support/ports.ts'
 import { until } from '../../support/wait.ts'
 
 const WAIT_MS = 60_000

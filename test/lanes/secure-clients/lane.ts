@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { must } from '../../../src/base/assert.ts'
-import { freeBasePort } from '../../cli/security/ports.ts'
 import { LOGINS, PageRun, snippetOf } from '../../docs/security-page.ts'
+import { freeBasePort } from '../../support/ports.ts'
 
 const TEXT = { type: 'string' } as const
 const { folder, jars, python, go } = parseArgs({

@@ -29,7 +29,7 @@ soon() { CHECK_SECONDS=120 check "$1" bash -c "until $2; do sleep 0.5; done"; }
 answers() { soon "$1" "curl -s -o /dev/null -w '%{http_code}' $3 $url | grep $2"; }
 
 port=$("$root/node_modules/.bin/node" --input-type=module -e \
-  "console.log(String(await (await import('$root/test/cli/security/ports.ts')).freeBasePort()))")
+  "console.log(String(await (await import('$root/test/support/ports.ts')).freeBasePort()))")
 url=http://127.0.0.1:$((port + 303))/v1/topics/t
 "$old" secure init --broker "127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))" >init.log
 "$old" secure client reader >>init.log

@@ -85,7 +85,7 @@ export class Fixture {
     this.directory = newFolder('clouds')
   }
 
-  /** Starts the store server. The stage closes itself on SIGTERM and SIGINT. */
+  /** Starts the store server. The fixture closes itself on SIGTERM and SIGINT. */
   static async open(name: StoreServerName): Promise<Fixture> {
     const stage = new Fixture(name, await startStoreServer(name))
     for (const signal of ['SIGTERM', 'SIGINT'] as const) {

@@ -14,7 +14,7 @@ import { ModelReplica } from './model-replica.ts'
 import { ReplicaTable, step, type Step } from './replica-table.ts'
 import { at, Lists } from './tables.ts'
 
-/** A state of the world. The constants and private methods below give the meaning of each index. */
+/** A state of the model. The constants and private methods below give the meaning of each index. */
 export type State = number[]
 
 const METADATA = 0

@@ -1,4 +1,4 @@
-// Compact storage for the search. A state of the world is a short list of integers, each of which
+// Compact storage for the search. A state of the model is a short list of integers, each of which
 // names an interned value. States are told apart by 64-bit hashes.
 import { assert } from '../../../src/base/assert.ts'
 

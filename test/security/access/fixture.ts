@@ -6,7 +6,6 @@ import { Readable } from 'node:stream'
 import { expect, vi } from 'vitest'
 import type { ClientSecurity } from '../../../src/manage/client/dialer.ts'
 import { startBroker } from '../../../src/main.ts'
-import { freeBasePort } from '../../cli/security/ports.ts'
 import { SecureFixture } from '../../cli/security/fixture.ts'
 import {
   authWith,
@@ -20,6 +19,7 @@ import {
 } from '../../edge/secured/fixture.ts'
 import type { Credentials, Door } from '../../edge/secured/fixture.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
+import { freeBasePort } from '../../support/ports.ts'
 import { CLAIMS, NOW, signer } from '../sasl/issuer.ts'
 
 /** One credential, in the forms that it has. */

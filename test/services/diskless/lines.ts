@@ -1,4 +1,4 @@
-// A site whose cluster is the first of several histories.
+// A fixture whose cluster is the first of several histories.
 import { Line } from '../../simulator/histories/line.ts'
 import { PROMPT, withFixture, type Fixture, type FixtureOptions } from './support.ts'
 

@@ -50,7 +50,7 @@ export interface DrillFixture {
   withBucket<T>(read: (http: Http) => Promise<T>): Promise<T>
 }
 
-/** A site that can be lost and restored. */
+/** A fixture that can be lost and restored. */
 export interface RestoreFixture extends DrillFixture {
   /** How much older than its settings allow a cut may be, or null if its age is unbounded. */
   readonly cutMarginMs: number | null
@@ -89,7 +89,7 @@ export async function call<T>(
     : new Violation(message)
 }
 
-/** Repeats `attempt` while it throws Unavailable, within the site's patience. */
+/** Repeats `attempt` while it throws Unavailable, within the fixture's patience. */
 export async function persist<T>(site: DrillFixture, attempt: () => Promise<T>): Promise<T> {
   const deadlineMs = site.wallMs() + site.patienceMs
   for (;;) {

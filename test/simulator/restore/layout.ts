@@ -36,7 +36,7 @@ export const STAGES = {
 /** The group of a stage. */
 export type Stage = keyof typeof STAGES
 
-/** The values that a site lets a seed choose from. */
+/** The values that a fixture lets a seed choose from. */
 export interface Scale {
   readonly recordBytes: readonly number[]
   readonly segmentBytes: readonly number[]

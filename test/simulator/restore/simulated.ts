@@ -33,7 +33,7 @@ const TIMEOUT_MS = 4000
 const CLOCK_MARGIN_MS = 3500
 const NO_RESPONSE = { status: 0, text: 'no response' }
 
-/** A simulated cluster as the site of a drill. */
+/** A simulated cluster as the fixture of a drill. */
 export class SimFixture implements RestoreFixture {
   readonly prng: Prng
   readonly patienceMs: number

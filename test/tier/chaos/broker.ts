@@ -49,7 +49,7 @@ const SMALL: LogStoreOptions = {
 
 const RULED = { ...RULES, compression: 'producer' as const, beforeMaxMs: 1e15, afterMaxMs: 1e15 }
 
-/** A process over the world's bucket. */
+/** A process over the fixture's bucket. */
 export class ChaosBroker implements Leading {
   readonly world: Fixture
   readonly id: number

@@ -7,7 +7,7 @@ import type { ArchiveIdentity } from '../../../src/tier/keys.ts'
 import type { ReferenceModel } from './reference-model.ts'
 import type { ArchiveWatch } from './watch.ts'
 
-/** One partition, as the world knows it. */
+/** One partition, as the fixture knows it. */
 export interface ChaosPartition {
   readonly identity: ArchiveIdentity
   readonly settings: LogSettings
@@ -28,7 +28,7 @@ export interface Led {
   frozen: number
 }
 
-/** A process that leads, as the world sees it. */
+/** A process that leads, as the fixture sees it. */
 export interface Leading {
   readonly led: ReadonlyMap<ChaosPartition, Led>
   readonly clock: Clock

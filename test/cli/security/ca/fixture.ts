@@ -11,7 +11,7 @@ import { Producer } from '../../../../src/client/client.ts'
 import { startBroker } from '../../../../src/main.ts'
 import { createClock } from '../../../../src/platform/clock.ts'
 import { reloadingFetch } from '../../../../src/platform/http/reloading-fetch.ts'
-import { freeBasePort } from '../ports.ts'
+import { freeBasePort } from '../../../support/ports.ts'
 import { SecureFixture } from '../fixture.ts'
 
 export const PATIENT = { timeout: 60_000, interval: 200 }

@@ -1,4 +1,4 @@
-# The resources of the main cluster. Retention comes from the brokers' settings in ../site.ts.
+# The resources of the main cluster. Retention comes from the brokers' settings in ../fixture.ts.
 apiVersion: stratalog.io/v1
 kind: Topic
 metadata: { name: events }

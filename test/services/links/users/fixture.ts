@@ -76,7 +76,7 @@ export async function linked(): Promise<readonly [Fixture, Fixture]> {
   return [east, west]
 }
 
-/** Starts a stage's broker as a process, which logs to the file `log`. Returns its stop. */
+/** Starts a fixture's broker as a process, which logs to the file `log`. Returns its stop. */
 export async function launch(stage: SecureFixture): Promise<() => Promise<void>> {
   const config = stage.path('secure/broker-1/stratalog.yaml')
   const args = ['start', '--supervised', '--config', config, '--data-dir', stage.path('data')]

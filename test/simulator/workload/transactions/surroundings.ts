@@ -50,7 +50,7 @@ export interface Surroundings {
 /** A partition's leader, or the coordinator of a group or a transactional id. */
 export type Destination = Target | { readonly key: string; readonly keyType: 0 | 1 }
 
-/** Waits on the stage's clock. */
+/** Waits on the clock of the surroundings. */
 export const sleep = ({ clock }: Surroundings, delayMs: number): Promise<void> =>
   new Promise((resolve) => clock.after(delayMs, resolve))
 
