@@ -77,7 +77,7 @@ export async function eventually<T>(
   patience: Omit<Patience, 'failure'> = {},
 ): Promise<T> {
   const [, [last]] = await poll(
-    () => Promise.allSettled([(async () => await attempt())()]),
+    () => Promise.allSettled([(async () => attempt())()]),
     ([{ status }]) => status === 'fulfilled',
     { everyMs: 30, ...patience },
   )
