@@ -5,12 +5,12 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
+import { Loop } from '../../flow/loop.ts'
 import type { CleanerTools } from '../../log/compaction/cleaner.ts'
 import type { CompactedPartition, CompactorOptions } from '../../log/compaction/compactor.ts'
 import { Compactor } from '../../log/compaction/compactor.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { IdleSweeper } from '../../log/retention/idle-sweeper.ts'
-import { Rounds } from '../../log/retention/rounds.ts'
 import type { SweptPartition } from '../../log/retention/sweeper.ts'
 import { RetentionSweeper } from '../../log/retention/sweeper.ts'
 import { NO_TIMES } from '../../log/retention/trusted-time.ts'
@@ -73,13 +73,12 @@ export class Maintenance {
       sweptPartitions(this.#partitions, stampedTopics(this.#partitions.image(), settings))
     const shared = { clock, telemetry, background, partitions, resumed }
     const sweeper = new RetentionSweeper(shared, { checkMs })
-    const save = async (): Promise<false> => {
+    const round = async (): Promise<void> => {
       const reached = sweeper.reached(checkMs)
       if (reached !== null) await uptime.write(reached)
-      return false
     }
-    const schedule = { name: 'save the uptime', everyMs: SAVE_ROUNDS * checkMs, pauseMs: 0 }
-    const saver = new Rounds(clock, { ...schedule, background }, save)
+    const pauseMs = SAVE_ROUNDS * checkMs
+    const saver = new Loop(shared, { name: 'save the uptime', pauseMs, round })
     const idle = new IdleSweeper({ clock, background, logs: () => store.logs() })
     const compactor = new Compactor(
       { ...shared, tools, isFull: () => store.full },

@@ -9,7 +9,7 @@ import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { presentId } from '../../cluster/successors.ts'
 import { MissingKeyError } from '../../encryption/keyring.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
-import { Rounds } from '../../log/retention/rounds.ts'
+import { Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
@@ -53,7 +53,7 @@ const LOOK_MS = 5_000
 export class IntakeDrains {
   readonly #deps: IntakeDrainsDeps
   readonly #options: IntakeDrainsOptions
-  readonly #rounds: readonly Rounds[]
+  readonly #loops: readonly Loop[]
   readonly #committed: Counter
   readonly #rejected: Counter
   /** Names of the stores whose intake was not empty at the last poll. */
@@ -65,7 +65,7 @@ export class IntakeDrains {
   #startedMs = Infinity
 
   constructor(deps: IntakeDrainsDeps, options: IntakeDrainsOptions) {
-    const { clock, telemetry, background } = deps
+    const { telemetry } = deps
     this.#deps = deps
     this.#options = options
     this.#router = new IntakeRouter(deps)
@@ -73,10 +73,9 @@ export class IntakeDrains {
       telemetry.counter('stratalog_intake_total', 'Requests drained from the intake.', { outcome })
     this.#committed = counter('committed')
     this.#rejected = counter('rejected')
-    this.#rounds = deps.stores.map((bucket) => {
-      const { everyMs } = options
+    this.#loops = deps.stores.map((bucket) => {
       const name = `intake of ${bucket.name}`
-      return new Rounds(clock, { name, everyMs, pauseMs: 1, background }, this.#poller(bucket))
+      return new Loop(deps, { name, pauseMs: options.everyMs, round: this.#poller(bucket) })
     })
   }
 
@@ -84,7 +83,7 @@ export class IntakeDrains {
     const { everyMs } = this.#options
     this.#startedMs = this.#deps.clock.monotonicMs()
     this.#router.start()
-    for (const rounds of this.#rounds) rounds.start(Math.min(everyMs, FIRST_POLL_MS))
+    for (const loop of this.#loops) loop.start(Math.min(everyMs, FIRST_POLL_MS))
   }
 
   /** Notes a takeover. Gateways may have used the intake while the partition had no leader. */
@@ -106,7 +105,7 @@ export class IntakeDrains {
    */
   get mayBeBehind(): boolean {
     const upMs = this.#deps.clock.monotonicMs() - this.#startedMs
-    const isPartial = this.#polled.size > 0 && this.#polled.size < this.#rounds.length
+    const isPartial = this.#polled.size > 0 && this.#polled.size < this.#loops.length
     return this.#waiting.size > 0 || isPartial || !(upMs > SETTLED_MS)
   }
 
@@ -126,11 +125,11 @@ export class IntakeDrains {
 
   /** Stops polling and waits for running drains. */
   async close(): Promise<void> {
-    await Promise.all(this.#rounds.map((rounds) => rounds.close()))
+    await Promise.all(this.#loops.map((loop) => loop.close()))
   }
 
-  /** Returns the function that polls one bucket. */
-  #poller(bucket: ClaimedStore): () => Promise<boolean | number> {
+  /** Returns the function that polls one bucket, and resolves to the next pause. */
+  #poller(bucket: ClaimedStore): () => Promise<number> {
     const { clock, crypto, failureLog, member, telemetry } = this.#deps
     const { store } = bucket
     const isOurs = (): Promise<boolean> => bucket.confirm()
@@ -181,7 +180,8 @@ export class IntakeDrains {
       // Notice soon that another broker or store has finished, or that a leader is back.
       const hasOthers = hasPeers(member) || this.#waiting.size > 1
       const isWatching = hasOthers && this.#waiting.has(bucket.name)
-      return madeProgress || (isWatching && Math.min(everyMs, WATCH_MS))
+      if (madeProgress) return 1
+      return isWatching ? Math.min(everyMs, WATCH_MS) : everyMs
     }
   }
 }
