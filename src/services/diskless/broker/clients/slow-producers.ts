@@ -1,7 +1,7 @@
 // Names the producers that their requests in flight hold back, with the settings that help. A
 // diskless request takes hundreds of milliseconds, and the defaults of most clients assume a few.
 // request-window.ts has the rule. Requests for ordinary topics never come here.
-import { Cache } from '../../../../base/collections/cache.ts'
+import { LogLimiter } from '../../../../flow/log-limiter.ts'
 import * as header from '../../../../record/header.ts'
 import type { Notices } from '../../../../wire/cluster-admin.ts'
 import type { Sender } from '../../../../broker/policies/storage.ts'
@@ -11,9 +11,6 @@ import { RequestWindow, type Limit, type Load } from './request-window.ts'
 /** A producer stays in the report this long after it was last held back. */
 const REPORTED_MS = 120_000
 const REPORTED_MAX = 10
-/** The log names a producer once in this time, and at most LOGGED_MAX producers. */
-const LOGGED_MS = 3_600_000
-const LOGGED_MAX = 100
 const NAME_LENGTH_MAX = 100
 
 /** By the name of the client's software. KafkaJS sends none, but has a default client id. */
@@ -61,8 +58,8 @@ export class SlowProducers {
   readonly #windows = new WeakMap<object, RequestWindow>()
   /** By name, the least recent first. */
   readonly #held = new Map<string, Notices['producers'][number] & { readonly atMs: number }>()
-  readonly #logged = new Cache<string, true>({ entriesMax: LOGGED_MAX })
-  #loggedSinceMs = -Infinity
+  /** The log names a producer once an hour. */
+  readonly #limiter = new LogLimiter({ windowMs: 3_600_000, linesMax: 100 })
 
   constructor(broker: Shared) {
     this.#broker = broker
@@ -115,12 +112,7 @@ export class SlowProducers {
     this.#held.set(producer, { text, advice, atMs })
     const [oldest = ''] = this.#held.keys()
     if (this.#held.size > REPORTED_MAX) this.#held.delete(oldest)
-    if (atMs - this.#loggedSinceMs >= LOGGED_MS) {
-      this.#logged.clear()
-      this.#loggedSinceMs = atMs
-    }
-    if (this.#logged.count === LOGGED_MAX || this.#logged.peek(producer) === true) return
-    this.#logged.set(producer, true)
+    if (!this.#limiter.admits(atMs, producer)) return
     telemetry.log('warn', 'requests in flight hold a producer back', { producer, rate, advice })
   }
 }
