@@ -18,6 +18,7 @@ import type { Settings } from '../../config/settings.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { lazy } from '../../flow/lazy.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import type { LogSettings, PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
@@ -39,8 +40,6 @@ import { archivesCompacted, rulesIn, logSettings, topicSettingsOf } from './topi
 
 /** Interval between the deadline checks of requests and replicas. */
 const TICK_MS = 100
-/** Backoff after a partition fails to open. */
-const RETRY_OPEN_MS = 5000
 
 /** Maximum concurrent and queued partition opens. */
 const OPEN_CONCURRENCY = 16
@@ -240,11 +239,11 @@ export class Partitions {
     return !this.isBroken(topic.id, index)
   }
 
-  /** Returns true if the partition failed to open within the last RETRY_OPEN_MS. */
+  /** Returns true if the partition failed to open within the last RETRY_MS.open. */
   isBroken(topicId: string, index: number): boolean {
     const failedMs = this.#failed.get(`${topicId}/${index}`)?.atMs
     if (failedMs === undefined) return false
-    return this.#deps.store.clock.monotonicMs() - failedMs < RETRY_OPEN_MS
+    return this.#deps.store.clock.monotonicMs() - failedMs < RETRY_MS.open
   }
 
   /** Like `isBroken`, but damage counts until the partition has opened. */

@@ -16,7 +16,7 @@ import {
 import { deepEqual } from '../../../../cluster/image-delta.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../../../cluster/image.ts'
 import { FailureLog } from '../../../../flow/failure-log.ts'
-import type { Cancel } from '../../../../ports/clock.ts'
+import { Loop } from '../../../../flow/loop.ts'
 import { floorOf, oldestNeeded, type Floor } from '../../core/eras.ts'
 import type { Doubt } from '../../core/proof.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
@@ -49,8 +49,7 @@ export class Collector {
   /** The stores with a running sweep. A hung one delays no other. */
   readonly #sweeping = new Set<Sweeper>()
   #stuck = { era: -1, rounds: 0 }
-  #cancel: Cancel = () => undefined
-  #isClosed = false
+  readonly #loop: Loop
 
   constructor(broker: Shared, orders: readonly OrderWriter[], forks: Forks) {
     const { telemetry, clock } = broker.ports
@@ -61,6 +60,19 @@ export class Collector {
     }))
     const events = { failing: 'cannot collect packs', recovered: 'packs are collected again' }
     this.#failures = new FailureLog(telemetry, clock, events)
+    let era = 0
+    this.#loop = new Loop(
+      { clock, background: (name, work) => broker.supervisor.watch(name, work) },
+      {
+        name: 'collect packs',
+        round: () => this.#logged(this, () => this.#round(era)),
+        pauseMs: () => {
+          // The round needs the era in which its pause began.
+          era = eraIn(broker.member.image())
+          return this.#intervalMs
+        },
+      },
+    )
     const deleted = telemetry.counter(
       'stratalog_diskless_collected_packs_total',
       'Packs that were deleted because no partition needed them.',
@@ -82,18 +94,11 @@ export class Collector {
   }
 
   start(): void {
-    const { member, ports, supervisor } = this.#broker
-    if (this.#isClosed) return
-    const era = eraIn(member.image())
-    this.#cancel = ports.clock.after(this.#intervalMs, () => {
-      const round = this.#logged(this, () => this.#round(era)).finally(() => this.start())
-      supervisor.watch('collect packs', round)
-    })
+    this.#loop.start()
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#cancel()
+    this.#loop.stop()
   }
 
   /** Reports in one turn, so that the era and the logs belong together. */
@@ -208,7 +213,7 @@ export class Collector {
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       // A KafkaError means that the controller has moved.
-      if (!this.#isClosed && error instanceof OperatingError)
+      if (!this.#loop.isClosed && error instanceof OperatingError)
         this.#failures.report(source, error, {})
     }
   }

@@ -5,7 +5,8 @@
 import { OperatingError } from '../../../../base/errors.ts'
 import { partitionKey } from '../../../../base/partition-key.ts'
 import { backoffMs } from '../../../../flow/backoff.ts'
-import type { Cancel } from '../../../../ports/clock.ts'
+import { Loop } from '../../../../flow/loop.ts'
+import { RETRY_MS } from '../../../../flow/retry-policies.ts'
 import type { Labels } from '../../../../ports/telemetry.ts'
 import type { Positions } from '../../core/cut.ts'
 import { capture, type Capture } from './capture.ts'
@@ -16,8 +17,6 @@ import { StoreMoments } from './store-moments.ts'
 
 /** Interval at which a broker checks whether it has become the controller. */
 const STANDBY_MS = 500
-/** A failed capture may have delayed commits, so its retries back off up to the interval. */
-const RETRY_MS = 500
 /** The longest interval while topics have remote records. Their cut waits for no archive. */
 const REMOTE_MS = 20_000
 /** A failover fails a few captures. Only a longer series is logged. */
@@ -30,12 +29,12 @@ export class Recorder {
   readonly #brokers: Participants
   /** The state of a cluster that had no topics at this broker's start. */
   readonly #origin: Positions | null
-  #cancel: Cancel = () => undefined
-  #running: Promise<void> = Promise.resolve()
+  readonly #loop: Loop
+  /** The part of a long pause that the loop is waiting out, and the rest of that pause. */
+  #pause = { stepMs: 0, restMs: 0 }
   #failures = 0
   /** Wall time of the last capture, or of the first attempt. Null on other brokers. */
   #capturedMs: number | null = null
-  #isClosed = false
 
   /** Serves the controller from now on. */
   constructor(deps: MomentDeps) {
@@ -44,6 +43,11 @@ export class Recorder {
     this.#brokers = serveMoments(deps)
     const isNew = deps.member.image().topicNames().length === 0
     this.#origin = isNew ? { atMs: Math.floor(deps.ports.clock.wallMs()), topics: [] } : null
+    // A round throws only on a bug, which ends the recording.
+    this.#loop = new Loop(
+      { clock: deps.ports.clock, background: (name, work) => deps.background(name, work) },
+      { name: 'record a moment', pauseMs: Infinity, round: () => this.#step() },
+    )
   }
 
   start(): void {
@@ -52,19 +56,18 @@ export class Recorder {
       'Age of the cut to which a restore would return, by store. Only the controller has it.',
       () => this.#ages(),
     )
-    this.#schedule(STANDBY_MS)
+    this.#loop.start(this.#split(STANDBY_MS))
   }
 
   /** Stops the schedule. */
   close(): void {
-    this.#isClosed = true
-    this.#cancel()
+    this.#loop.stop()
   }
 
   /** Records a last moment after `close`. */
   async finish(): Promise<void> {
-    await this.#running
-    await this.#round()
+    await this.#loop.close()
+    if (this.#loop.failure === null) await this.#round()
   }
 
   get #intervalMs(): number {
@@ -73,16 +76,16 @@ export class Recorder {
     return Math.min(settings.broker.tierSnapshotMs, hasRemote ? REMOTE_MS : Infinity)
   }
 
-  #schedule(delayMs: number): void {
-    const { ports, settings } = this.#deps
-    if (this.#isClosed) return
-    const stepMs = Math.min(delayMs, settings.broker.tierSnapshotMs, REMOTE_MS)
-    this.#cancel = ports.clock.after(stepMs, () => {
-      // The first such topic ends a long pause early.
-      if (stepMs < delayMs && stepMs < this.#intervalMs) return this.#schedule(delayMs - stepMs)
-      this.#running = this.#round().then((pauseMs) => this.#schedule(pauseMs))
-      this.#deps.background('record a moment', this.#running)
-    })
+  #split(pauseMs: number): number {
+    const stepMs = Math.min(pauseMs, this.#deps.settings.broker.tierSnapshotMs, REMOTE_MS)
+    this.#pause = { stepMs, restMs: pauseMs - stepMs }
+    return stepMs
+  }
+
+  /** The first topic with remote records ends a long pause early. */
+  async #step(): Promise<number> {
+    const { stepMs, restMs } = this.#pause
+    return this.#split(restMs > 0 && stepMs < this.#intervalMs ? restMs : await this.#round())
   }
 
   /** Resolves to the pause before the next round. */
@@ -99,8 +102,9 @@ export class Recorder {
     const startedMs = ports.clock.monotonicMs()
     const everyMs = this.#intervalMs
     const captured = await this.#capture()
+    // A failed capture may have delayed commits, so its retries back off up to the interval.
     if (captured === null)
-      return backoffMs(this.#failures, { firstMs: RETRY_MS, waitMsMax: everyMs })
+      return backoffMs(this.#failures, { firstMs: RETRY_MS.write, waitMsMax: everyMs })
     const record = async (store: StoreMoments): Promise<void> => {
       try {
         await store.record(captured, generation, this.#origin)

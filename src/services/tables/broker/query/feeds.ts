@@ -10,6 +10,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
 import { KiB, MiB } from '../../../../base/units.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { FAILOVER_RETRY } from '../../../../flow/retry-policies.ts'
 import * as header from '../../../../record/header.ts'
 import { rewindsOf } from '../../../../cluster/rewinds.ts'
 import { GAP_OFFSETS_MIN } from '../../../../tier/bucket/offset-gap.ts'
@@ -32,7 +33,6 @@ const READ_BYTES = { min: 4 * KiB, max: 256 * KiB, table: MiB }
 const POLL_MS = 5000
 /** A read is repeated for this long while its partition has no leader. */
 const OUTAGE_MS = 30_000
-const RETRY_MS = 200
 
 /** The committed rows of the offsets `[from, to)`. */
 export interface Chunk {
@@ -123,7 +123,8 @@ export class Feeds {
         }
         if (!isPassing(error) || ports.clock.monotonicMs() >= endMs) throw error
       }
-      await log.waits.until(ports.clock.monotonicMs() + RETRY_MS, undefined, () => () => undefined)
+      const untilMs = ports.clock.monotonicMs() + FAILOVER_RETRY.waitMsMax
+      await log.waits.until(untilMs, undefined, () => () => undefined)
     }
   }
 
