@@ -11,6 +11,7 @@ import {
   replicationProblems,
 } from './tidy/layers.ts'
 import { messageProblems } from './tidy/messages.ts'
+import { loopProblems } from './tidy/loops.ts'
 import { serviceProblems } from './tidy/services.ts'
 import {
   headerProblems,
@@ -89,6 +90,17 @@ describe('the tree', () => {
 
   test('decides by the text of a message only at the boundaries', () => {
     expect(messageProblems(parsed)).toEqual([])
+  })
+
+  test('repeats background work only in the one loop', () => {
+    expect(loopProblems(parsed)).toEqual([])
+    const inClass = (method: string): string[] =>
+      loopProblems(planted('src/log/a.ts', `class A { ${method} }`))
+    expect(inClass('go() { clock.after(1, () => work().finally(() => this.go())) }')).toHaveLength(
+      1,
+    )
+    expect(inClass('async go() { await work(); clock.after(1, () => this.go()) }')).toHaveLength(1)
+    expect(inClass('tick() { clock.after(1, () => this.tick()) }')).toEqual([])
   })
 
   test('holds no banned words', () => {
