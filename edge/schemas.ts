@@ -1,6 +1,6 @@
 // JSON Schemas of request and response bodies, used only for the OpenAPI document. Bodies are
 // validated by dedicated parsers, which report error positions and avoid copies.
-import { LINK_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
+import { SIGNED_URL_S_MAX, TOKEN_S_MAX } from './auth/permissions.ts'
 import type { Schema } from './route.ts'
 
 /** Describes an integer that is not negative. */
@@ -264,19 +264,19 @@ export const NEW_TOKEN: Schema = object(
 /** An issued token. */
 export const TOKEN: Schema = object({ token: { type: 'string' } }, ['token'])
 
-/** A request to sign a link. */
+/** A request to sign a URL. */
 export const NEW_LINK: Schema = object(
   {
     path: {
       type: 'string',
       description: 'Path and query of a GET request under /v1/topics/ or /v1/archive/.',
     },
-    ttlSeconds: ttlSeconds(LINK_S_MAX),
+    ttlSeconds: ttlSeconds(SIGNED_URL_S_MAX),
   },
   ['path', 'ttlSeconds'],
 )
 
-/** A signed link. */
+/** A signed URL. */
 export const LINK: Schema = object({ url: { type: 'string', format: 'uri' } }, ['url'])
 
 /** An RFC 9457 problem. */

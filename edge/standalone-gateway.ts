@@ -19,7 +19,7 @@ import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from './bucket/archive-upstr
 import { blockMemory } from './bucket/block-memory.ts'
 import { TopicDirectory } from './bucket/directory.ts'
 import type { BucketPorts } from './bucket/head-cache.ts'
-import { MirroredInbox } from './bucket/mirrored-inbox.ts'
+import { FailoverInbox } from './bucket/mirrored-inbox.ts'
 import { StoresInUse } from './bucket/stores-in-use.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'
@@ -180,7 +180,7 @@ function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
     return { own, directory: new TopicDirectory(ports, ARCHIVE_UPSTREAM_LIMITS) }
   }
   const views = new Map(replicas.map((replica) => [replica, viewOf(replica)]))
-  return new MirroredInbox({
+  return new FailoverInbox({
     clock,
     inboxes: new Map(replicas.map((replica) => [replica, open(replica)])),
     async isDrained(replica, topicId) {

@@ -1,5 +1,5 @@
 // A Redis connection with a circuit breaker, so that a failed or slow Redis costs little. A late
-// reply counts as a miss. After several late replies in a row the link disconnects and backs off
+// reply counts as a miss. After several late replies in a row the connection closes and backs off
 // for some seconds. Callers never wait for a connection. Each outage and recovery is logged once.
 //
 //   down ──ready──▶ up ──closed, or late replies──▶ down, with backoff
@@ -19,8 +19,8 @@ export interface RedisAddress {
   readonly tls?: object
 }
 
-/** Dependencies of a RedisLink. */
-export interface LinkPorts {
+/** Dependencies of a RedisConnection. */
+export interface RedisPorts {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs' | 'turn'>
   readonly log: Telemetry['log']
   /** Initial reconnect backoff. Defaults to `BACKOFF_MS`. */
@@ -54,9 +54,9 @@ const OPTIONS = {
 } as const
 
 /** A single connection that reconnects automatically. */
-export class RedisLink {
+export class RedisConnection {
   readonly #redis: Redis
-  readonly #ports: LinkPorts
+  readonly #ports: RedisPorts
   readonly #logFields: Readonly<Record<string, string>>
   #inFlight = 0
   #late = 0
@@ -70,7 +70,7 @@ export class RedisLink {
   #firstError: string | null = null
 
   /** `use` labels the connection in logs. */
-  constructor(address: RedisAddress, use: string, ports: LinkPorts) {
+  constructor(address: RedisAddress, use: string, ports: RedisPorts) {
     this.#ports = ports
     this.#backoffMs = ports.restMs ?? BACKOFF_MS
     this.#logFields = { server: `${address.host}:${address.port}`, use }

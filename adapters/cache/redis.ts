@@ -12,7 +12,7 @@ import {
   type SharedBlocks,
   type SharedQuotas,
 } from '../../src/ports/shared-cache.ts'
-import { RedisLink, type LinkPorts, type RedisAddress } from './redis-link.ts'
+import { RedisConnection, type RedisPorts, type RedisAddress } from './redis-link.ts'
 
 const BLOCK_TTL_S = 3_600
 /** Maximum block writes in flight. Further blocks are not cached. */
@@ -30,19 +30,19 @@ export interface RedisCache {
  * Opens `redis://user:password@host:port/database`, or `rediss:` for TLS. Connects in the
  * background. Throws UsageError for an invalid URL.
  */
-export function openRedis(url: string, ports: LinkPorts): RedisCache {
+export function openRedis(url: string, ports: RedisPorts): RedisCache {
   const address = parseAddress(url)
-  const links: RedisLink[] = []
-  const connect = (use: string): RedisLink => {
-    const link = new RedisLink(address, use, ports)
-    links.push(link)
-    return link
+  const connections: RedisConnection[] = []
+  const connect = (use: string): RedisConnection => {
+    const connection = new RedisConnection(address, use, ports)
+    connections.push(connection)
+    return connection
   }
   return {
     blocks: blocksOver(connect('blocks')),
     quotas: (realm) => quotasOver(connect('quotas'), realm),
     close: () => {
-      for (const link of links) link.close()
+      for (const connection of connections) connection.close()
     },
   }
 }
@@ -72,12 +72,12 @@ function parseAddress(url: string): RedisAddress {
   }
 }
 
-function blocksOver(link: RedisLink): SharedBlocks {
+function blocksOver(connection: RedisConnection): SharedBlocks {
   let puts = 0
   return {
     get: async (key) => {
       const name = `stratalog:block:${key}`
-      const bytes = await link.request((redis) =>
+      const bytes = await connection.request((redis) =>
         redis.getrangeBuffer(name, 0, SHARED_BLOCK_BYTES_MAX - 1),
       )
       return bytes === null || bytes.length === 0 ? null : bytes
@@ -86,7 +86,7 @@ function blocksOver(link: RedisLink): SharedBlocks {
       if (puts < PUTS_MAX) {
         const copy = Buffer.from(bytes)
         const name = `stratalog:block:${key}`
-        const sent = link.send((redis) => redis.set(name, copy, 'EX', BLOCK_TTL_S))
+        const sent = connection.send((redis) => redis.set(name, copy, 'EX', BLOCK_TTL_S))
         if (sent !== null) puts++
         void sent?.then(() => puts--)
       }
@@ -117,10 +117,10 @@ redis.call('EXPIRE', KEYS[1], math.ceil(math.min(full + 1, 86400)))
 return '0'
 `
 
-const quotasOver = (link: RedisLink, realm: string): SharedQuotas => ({
+const quotasOver = (connection: RedisConnection, realm: string): SharedQuotas => ({
   spend: async (name, bytes, { requestsPerSecond, bytesPerSecond, burstSeconds }) => {
     const rates = [requestsPerSecond, bytesPerSecond, burstSeconds]
-    const wait = await link.request((redis) =>
+    const wait = await connection.request((redis) =>
       redis.eval(SPEND, 1, `stratalog:quota:${realm}|${name}`, ...rates, bytes),
     )
     const seconds = typeof wait === 'string' ? Number(wait) : NaN

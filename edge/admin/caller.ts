@@ -4,7 +4,7 @@
 //   A key or a JWT         has its ACLs and its grants. Without an authorizer it has its grants,
 //                          and may describe and read groups, as on the other routes.
 //   An anonymous client    of a secured cluster without an authorizer has all grants, and no more.
-//   A token or a link      is refused.
+//   A token or a signed URL is refused.
 //
 // Keys, JWTs and anonymous clients may have no way in over Kafka. For them,
 // `allow.everyone.if.no.acl.found` therefore opens only what it opens on the other routes.
@@ -52,11 +52,11 @@ const within = (outer: readonly Grant[], inner: readonly Grant[]): Grant[] =>
 const common = (a: Limit, b: Limit): Limit =>
   a && b ? [...within(a, b), ...within(b, a)] : (a ?? b)
 
-/** Throws a 403 problem for a token or a link. */
+/** Throws a 403 problem for a token or a signed URL. */
 export function checkAdmitted(context: Context): void {
   const caller = callerOf(context)
   if (caller?.principal.scope === undefined) return
-  caller.refused(null, 'a token or link cannot use admin routes')
+  caller.refused(null, 'a token or signed URL cannot use admin routes')
   throw forbidden('use admin routes', 'use an API key or a password')
 }
 

@@ -22,7 +22,7 @@ export interface Range {
   readonly to: number
   /** The exclusive end of the offsets that may hold late records of the range. At least `to`. */
   readonly searchEnd: number
-  /** Whether the range was cut at the end of the archive because no broker supplied the rest. */
+  /** Whether the range stops at the end of the archive because no broker supplied the rest. */
   readonly isCut: boolean
   /** The same for the search, which goes on to `searchEnd`. */
   readonly isSearchCut: boolean

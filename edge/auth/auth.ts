@@ -10,14 +10,14 @@ import { unauthenticated } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { holderOf } from './delegation.ts'
 import type { ClusterIssuers, JwtIssuers } from './jwt.ts'
-import type { Links } from './links.ts'
+import type { UrlSigner } from './links.ts'
 import type { Principal } from './permissions.ts'
 import { isStreamToken, type StreamTokens } from './stream-tokens.ts'
 
 /** Issues and verifies the credentials that are signed with the gateway's own secret. */
 export interface Signers {
   readonly tokens: StreamTokens
-  readonly links: Links
+  readonly urls: UrlSigner
 }
 
 /** The verifiers for each kind of credential. */
@@ -57,7 +57,7 @@ function userOf({ principal: user, ...login }: Login, isAmbient: boolean): Princ
 
 /** Checks the credentials of requests. */
 export class Auth {
-  /** The token and link signers, or null if `streamSecret` is not configured. */
+  /** The signers of tokens and URLs, or null if `streamSecret` is not configured. */
   readonly signers: Signers | null
   /** The result for a client without credentials, if the cluster admits such clients. */
   readonly anonymous: Principal | 'missing'
@@ -85,7 +85,7 @@ export class Auth {
     if (authorization !== null) return this.#fromHeader(authorization, credentials.host, cluster)
     if (key !== null) return keys.find(key) ?? 'invalid'
     if (signedUrl !== null) {
-      return holderOf((await signers?.links.verify(signedUrl)) ?? null, this.#deps) ?? 'invalid'
+      return holderOf((await signers?.urls.verify(signedUrl)) ?? null, this.#deps) ?? 'invalid'
     }
     if (urlToken !== null) {
       const token = (await signers?.tokens.verify(urlToken)) ?? null

@@ -1,4 +1,4 @@
-// Binds tokens and links to their issuer. On a secured cluster the holder acts as the issuer,
+// Binds tokens and signed URLs to their issuer. On a secured cluster the holder acts as the issuer,
 // within the credential's scope. Every use is decided anew, so the holder loses a right when the
 // issuer does. Without a secured cluster only a key binds them. Otherwise the scope alone decides.
 import type { Authorizer } from '../../src/security/acl/authorizer.ts'
@@ -22,7 +22,7 @@ export type Binding =
       | 'denyStamp'
     >
 
-/** The verified content of a token or link. */
+/** The verified content of a token or signed URL. */
 export interface Delegation {
   readonly name: string
   readonly mechanism: 'gateway-token' | 'link'

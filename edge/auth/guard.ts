@@ -177,7 +177,7 @@ async function authenticate(
       outcome: 'refused',
       detail: isKnown
         ? `credential of ${principal.user}: ${refusal}`
-        : 'invalid or revoked key, token or link',
+        : 'invalid or revoked key, token or signed URL',
     })
     throw rejection(refusal ?? undefined)
   }
@@ -240,7 +240,7 @@ export const checkAllowed = (context: Context, need: Need, name: string): void =
   callerOf(context)?.check(need, name)
 
 /**
- * Throws a 403 problem if the caller uses a token or link that a gateway issued. A credential
+ * Throws a 403 problem if the caller uses a token or signed URL that a gateway issued. A credential
  * derived from it could outlive it. `kind` names the requested credentials in the error.
  */
 export function checkCanDelegate(context: Context, kind: string): void {

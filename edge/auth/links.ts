@@ -1,24 +1,24 @@
-// Signed links, which let their holder read one resource without a key. The signature covers the
+// Signed URLs, which let their holder read one resource without a key. The signature covers the
 // URL from the start of the path through the expiry time. It is verified against the raw bytes, so
 // adding, removing, repeating or reordering a parameter invalidates it. Paths must not contain
 // percent signs, because routers and proxies decode them at different stages.
 //
-// A bound link has its binding after the signature, where its creator cannot supply one.
+// A bound URL has its binding after the signature, where its creator cannot supply one.
 import { FlattenedSign, base64url, flattenedVerify } from 'jose'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Binding, Delegation } from './delegation.ts'
 
-/** Links share their secret with tokens. A distinct `typ` stops one from passing as the other. */
+/** Tokens have the same secret. A distinct `typ` stops one kind from passing as the other. */
 const HEADER = { alg: 'HS256', typ: 'link' }
 const PROTECTED = base64url.encode(JSON.stringify(HEADER))
 
-const LINKABLE_PATH = /^\/v1\/(?:topics|archive)\/([\w.-]{1,249})(?:\/[\w.-]+)*$/
+const SIGNABLE_PATH = /^\/v1\/(?:topics|archive)\/([\w.-]{1,249})(?:\/[\w.-]+)*$/
 const SIGNED = /^([^?]+)(\?(?:.*&)?expires=(\d{1,12}))&signature=([\w-]{43})(\.[\w-]+)?$/
 /** Query parameters reserved for credentials. */
 const CREDENTIAL_PARAMETERS = ['expires', 'signature', 'token']
 
-/** Signs and verifies links with one secret. */
-export class Links {
+/** Signs and verifies URLs with one secret. */
+export class UrlSigner {
   readonly #secret: Uint8Array
   readonly #clock: Pick<Clock, 'wallMs'>
 
@@ -29,7 +29,7 @@ export class Links {
 
   /**
    * Signs `path`, which may include a query, for `seconds`. Returns the signed path and its topic,
-   * or null if the path cannot be linked. The caller must check read access to the topic.
+   * or null if the path cannot be signed. The caller must check read access to the topic.
    */
   async sign(
     path: string,
@@ -51,15 +51,15 @@ export class Links {
     return { path: `${signed}&signature=${signature}${suffix}`, topic }
   }
 
-  /** Verifies a raw path and query. Returns null if the link is invalid or expired. */
+  /** Verifies a raw path and query. Returns null if the signed URL is invalid or expired. */
   async verify(url: string): Promise<Delegation | null> {
     const [, path = '', query = '', expires, signature = '', suffix = ''] = SIGNED.exec(url) ?? []
     const topic = topicOf(path)
     if (topic === null || Number(expires) * 1000 <= this.#clock.wallMs()) return null
     const payload = base64url.encode(stringToSign(path + query, suffix))
     try {
-      const link = { protected: PROTECTED, payload, signature }
-      await flattenedVerify(link, this.#secret, { algorithms: [HEADER.alg] })
+      const jws = { protected: PROTECTED, payload, signature }
+      await flattenedVerify(jws, this.#secret, { algorithms: [HEADER.alg] })
     } catch {
       // jose throws for every kind of invalid signature.
       return null
@@ -77,8 +77,8 @@ export class Links {
 
 const stringToSign = (url: string, binding: string): string => `GET${binding} ${url}`
 
-/** Returns the topic that a path reads, or null if the path cannot be linked. */
+/** Returns the topic that a path reads, or null if the path cannot be signed. */
 function topicOf(path: string): string | null {
   const isPlain = path.split('/').every((part) => part !== '.' && part !== '..')
-  return isPlain ? (LINKABLE_PATH.exec(path)?.[1] ?? null) : null
+  return isPlain ? (SIGNABLE_PATH.exec(path)?.[1] ?? null) : null
 }

@@ -43,7 +43,7 @@ export interface Principal {
   readonly tokenId?: string
   /** Null for a cluster user, who has the same rights as over the Kafka protocol. */
   readonly grants: readonly Grant[] | null
-  /** Limits the holder of a gateway-issued token or link, who cannot create further ones. */
+  /** Limits the holder of a gateway-issued token or signed URL, who cannot create further ones. */
   readonly scope?: readonly Grant[]
   /** The stamp of the password, or of the API key, behind this credential. */
   readonly stamp?: string | null
@@ -57,7 +57,7 @@ export interface Principal {
   readonly denyStamp?: number
   /** Wall time at which the credential ends. */
   readonly expiresAtMs?: number | null
-  /** Marks a token or link that names no valid user. A secured cluster refuses it. */
+  /** Marks a token or signed URL that names no valid user. A secured cluster refuses it. */
   readonly isUnbound?: boolean
   /** Whether a browser could send the credential for a page of another site. */
   readonly isAmbient?: boolean
@@ -69,8 +69,8 @@ export interface Principal {
 
 /** Maximum lifetime of a gateway-issued token. It is short because tokens appear in URLs. */
 export const TOKEN_S_MAX = 3_600
-/** Maximum lifetime of a link. */
-export const LINK_S_MAX: number = 7 * 86_400
+/** Maximum lifetime of a signed URL. */
+export const SIGNED_URL_S_MAX: number = 7 * 86_400
 
 const GRANT = /^(read|write|admin):([\w.-]{0,249}\*?)$/
 

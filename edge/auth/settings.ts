@@ -11,7 +11,7 @@ import { ApiKeys, type ApiKey } from './api-keys.ts'
 import { Auth } from './auth.ts'
 import type { Guard } from './guard.ts'
 import { JWT_ALGORITHMS, JwtIssuers, type IssuerPorts, type JwtIssuer } from './jwt.ts'
-import { Links } from './links.ts'
+import { UrlSigner } from './links.ts'
 import { parseGrant, type Grant } from './permissions.ts'
 import { Quotas, type QuotaLimits } from './quota.ts'
 import { StreamTokens } from './stream-tokens.ts'
@@ -21,7 +21,7 @@ export interface AuthSettings {
   readonly keys: readonly ApiKey[]
   readonly issuers: readonly JwtIssuer[]
   readonly signOn?: SignOnSettings | undefined
-  /** Signs tokens and links. At least 32 bytes, or null to disable both. */
+  /** Signs tokens and URLs. At least 32 bytes, or null to disable both. */
   readonly streamSecret: Uint8Array | null
   /** Allowed browser origins. */
   readonly origins: readonly string[]
@@ -202,7 +202,10 @@ export function guardOf(first: AuthSettings | null, ports: GuardPorts): LiveGuar
     const same = (name: keyof AuthSettings): LiveGuard | undefined =>
       JSON.stringify(before?.settings[name]) === JSON.stringify(settings[name]) ? before : undefined
     issuers = new JwtIssuers(settings.issuers, ports, issuers)
-    const signers = secret && { tokens: new StreamTokens(secret), links: new Links(secret, clock) }
+    const signers = secret && {
+      tokens: new StreamTokens(secret),
+      urls: new UrlSigner(secret, clock),
+    }
     return {
       settings,
       origins,

@@ -1,7 +1,7 @@
 // Reads any partition's archive from the bucket, without a broker. The manifest head locates the
 // data, and one range request fetches whole blocks. Every block is verified against its SHA-256 in
 // the manifest. A read takes one request if the head is cached, two if it is not, and three if it
-// also needs a manifest page. Mirrors have the same keys, so each request can fail over to them.
+// also needs a manifest page. All stores have the same keys, so each request can fail over.
 //
 // A committed read ends before the first transaction whose marker is not archived. It costs one
 // more request for each segment that has abort markers, until their list is cached.
@@ -129,7 +129,7 @@ export class Archive {
     const call = this.#withDeadline({})
     const manifest = await this.#heads.get(identity, this.#limits.headAgeMsMax, call)
     const { end } = boundsOf(manifest, call)
-    // The head may now come from a mirror that lags.
+    // The head may now come from a secondary store that lags.
     if (manifest === null || to > end) throw pastEnd(to, end)
     const spans = await this.#abortedIn(manifest, from, to, call)
     return spans.map(({ producerId, firstOffset, lastOffset }) => {
@@ -313,11 +313,8 @@ export class Archive {
   #readerOf(manifest: Manifest, call: ArchiveCall & CallWithDeadline, isScan = false): ColdReader {
     const { crypto, cache: blockCache, memory = UNPOOLED_MEMORY } = this.#ports
     const cache = isScan && blockCache !== null ? scanCache(blockCache) : blockCache
-    const lane = new Semaphore({ unitsMax: this.#limits.rangeBytesMax, waitersMax: 16 })
-    const blocks = new BlockReader(
-      { crypto, memory, cache, inFlightBytes: lane },
-      { aheadBytesMax: 0 },
-    )
+    const inFlightBytes = new Semaphore({ unitsMax: this.#limits.rangeBytesMax, waitersMax: 16 })
+    const blocks = new BlockReader({ crypto, memory, cache, inFlightBytes }, { aheadBytesMax: 0 })
     const getManifest = (): Promise<Manifest> => Promise.resolve(manifest)
     return new ColdReader(
       {

@@ -2,8 +2,9 @@
 // states the age that it accepts. The cache holds values and never promises, because a Worker
 // cancels I/O when the request that started it ends.
 //
-// With mirrors it prefers the primary's head, and otherwise takes the most complete copy. A head
-// from before the last restore does not count: it may list records that the cluster has given up.
+// With secondary stores it prefers the primary's head, and otherwise takes the most complete copy.
+// A head from before the last restore does not count: it may list records that the cluster has
+// given up.
 import { Cache } from '../../src/base/collections/cache.ts'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -35,7 +36,7 @@ export interface ArchiveCall extends Call {
 
 /** The ports needed to read metadata from a bucket. */
 export interface BucketPorts {
-  /** The main store, and then its mirrors. */
+  /** The main store, and then the secondary stores. */
   readonly replicas: readonly Replica[]
   readonly inUse: StoresInUse
   readonly crypto: Crypto

@@ -1,5 +1,5 @@
-// The intake of a gateway with mirrors. Brokers drain every store, so records go to the first that
-// accepts them. A slow store may end up with a copy too, which the log deduplicates.
+// The intake of a gateway with secondary stores. Brokers drain every store, so records go to the
+// first that accepts them. A slow store may end up with a copy too, which the log deduplicates.
 //
 // Stores are drained independently. A request that must follow an undrained one therefore goes to
 // that one's store, and fails if the store is down.
@@ -13,21 +13,21 @@ import type { Receipt } from '../../src/tier/intake/receipt.ts'
 import type { Replica } from '../../src/tier/store/failover.ts'
 import { search } from './stores.ts'
 
-/** Dependencies of MirroredInbox. */
-export interface MirroredInboxDeps {
+/** Dependencies of FailoverInbox. */
+export interface FailoverInboxDeps {
   readonly clock: Clock
   /** The inbox of each store, the main store first. */
   readonly inboxes: ReadonlyMap<Replica, Inbox>
-  /** Whether the topic's brokers drain a mirror, as far as the gateway knows. */
+  /** Whether the topic's brokers drain a secondary store, as far as the gateway knows. */
   isDrained(replica: Replica, topicId: string): Promise<boolean>
 }
 
 /** Stores records in whichever store is available. */
-export class MirroredInbox implements IntakeStore {
-  readonly #deps: MirroredInboxDeps
+export class FailoverInbox implements IntakeStore {
+  readonly #deps: FailoverInboxDeps
   readonly #replicas: readonly Replica[]
 
-  constructor(deps: MirroredInboxDeps) {
+  constructor(deps: FailoverInboxDeps) {
     this.#deps = deps
     this.#replicas = [...deps.inboxes.keys()]
   }
@@ -72,7 +72,7 @@ export class MirroredInbox implements IntakeStore {
 
   async #checkDrained(replica: Replica, topicId: string): Promise<void> {
     if (replica === this.#replicas[0] || (await this.#deps.isDrained(replica, topicId))) return
-    const text = `No broker drains the topic from the mirror ${replica.name}: check their --mirror`
+    const text = `No broker drains the topic from the store ${replica.name}: check their --mirror`
     throw new OperatingError('retry', text)
   }
 

@@ -1,7 +1,7 @@
-// Tracks which stores the brokers use. A gateway's own list may be outdated: brokers drop a mirror,
-// or a move or a restore from a mirror leaves the old main store behind. No broker drains the
-// intake of such a store, and its archives no longer change. Brokers name their stores in every
-// response and in every snapshot, and the newest word counts.
+// Tracks which stores the brokers use. A gateway's own list may be outdated: brokers drop a
+// secondary store, or a move or a restore from a secondary store leaves the old main store behind.
+// No broker drains the intake of such a store, and its archives no longer change. Brokers name
+// their stores in every response and in every snapshot, and the newest word counts.
 import { OperatingError } from '../../src/base/errors.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import type { BucketOwner } from '../../src/tier/bucket/claim.ts'
@@ -109,8 +109,8 @@ export class StoresInUse {
   }
 
   /**
-   * Whether the brokers have dropped a mirror. They may call it by another name, so they must also
-   * have dropped some store since the mirror's `own` snapshot.
+   * Whether the brokers have dropped a secondary store. They may call it by another name, so they
+   * must also have dropped some store since the secondary store's `own` snapshot.
    */
   hasDropped(name: string, own: StoresInUse): boolean {
     const stores = this.#list?.stores

@@ -1,6 +1,6 @@
-// A gateway's object stores: the main one and its mirrors. A search asks them one after another,
-// and asks the next one early if a store is slow. A store that failed is asked last for a while.
-// Searches share only the stores' health, as Workers require.
+// A gateway's object stores: the main one and its secondary stores. A search asks them one after
+// another, and asks the next one early if a store is slow. A store that failed is asked last for a
+// while. Searches share only the stores' health, as Workers require.
 import { must } from '../../src/base/assert.ts'
 import { OperatingError, UsageError } from '../../src/base/errors.ts'
 import type { Cancel, Clock } from '../../src/ports/clock.ts'
@@ -11,18 +11,19 @@ import type { NamedStore } from '../../src/tier/tier-store.ts'
 /** How long a store may take before the next one is asked too. */
 const HEDGE_MS = 1_000
 
-/** Lists the main store, named as on brokers, and then the mirrors. */
+/** Lists the main store, named as on brokers, and then the secondary stores. */
 export const replicasOf = (store: ObjectStore, mirrors: readonly NamedStore[] = []): Replica[] =>
   [{ name: 'main', store }, ...mirrors].map((named) => ({ ...named, health: new StoreHealth() }))
 
-/** Parses a gateway's mirrors, each written `NAME=URL`. Throws UsageError. */
+/** Parses a gateway's secondary stores, each written `NAME=URL`. Throws UsageError. */
 export function parseMirrors(items: readonly string[], hasStore: boolean): [string, string][] {
   const mirrors = new Map<string, string>()
   for (const item of items.filter((text) => text.trim() !== '')) {
     const [, name = '', url = ''] = /^([a-z0-9][a-z0-9_-]{0,31})=(.+)$/.exec(item.trim()) ?? []
-    if (name === '') throw new UsageError('A mirror is NAME=URL, such as cold=s3://bucket/prefix')
+    if (name === '')
+      throw new UsageError('Write a store as NAME=URL, such as cold=s3://bucket/prefix')
     if (name === 'main' || mirrors.has(name)) throw new UsageError(`There are two stores ${name}`)
-    if (!hasStore) throw new UsageError("A gateway with mirrors also needs the brokers' main store")
+    if (!hasStore) throw new UsageError("Secondary stores also need the brokers' main store")
     mirrors.set(name, url)
   }
   return [...mirrors]

@@ -1,5 +1,6 @@
 // Reports the intake of one store from two listings and a few receipts. It reads no records. A
-// store's cursor may contain a key, which would name a hidden topic, so the report is cut instead.
+// store's cursor may contain a key, which would name a hidden topic, so the report is truncated
+// instead.
 import type { Context } from 'hono'
 import { FormatError } from '../../src/base/errors.ts'
 import type { ListedObject } from '../../src/ports/object-store.ts'
@@ -18,7 +19,7 @@ import type { GatewayDeps } from '../deps.ts'
 import { openStore, topicsOf, type OpenStore } from './stores.ts'
 import type { IntakeReport, IntakeTotals, Rejection } from './types.ts'
 
-/** With the object that shows a cut, a listing takes five requests. */
+/** With the object that shows that there are more, a listing takes five requests. */
 const OBJECTS_MAX = 4_999
 const REJECTIONS_MAX = 12
 const WHY_LENGTH_MAX = 1_000

@@ -1,5 +1,6 @@
 // Lists a gateway's stores, and opens the one that a request names. A request reads only that
-// store, so a mirror never hides the damage of a primary, and a failed store delays no other.
+// store, so a secondary store never hides the damage of a primary, and a failed store delays no
+// other.
 import type { Context } from 'hono'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'

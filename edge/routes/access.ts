@@ -1,4 +1,4 @@
-// Routes that delegate access for a limited time: browser tokens and signed links. Both require
+// Routes that delegate access for a limited time: browser tokens and signed URLs. Both require
 // `streamSecret`. A delegated credential cannot create another, so its holder cannot extend its
 // lifetime.
 import type { Context } from 'hono'
@@ -8,7 +8,7 @@ import { bindingOf, type Binding } from '../auth/delegation.ts'
 import { callerOf, checkCanDelegate } from '../auth/guard.ts'
 import type { Signers } from '../auth/auth.ts'
 import {
-  LINK_S_MAX,
+  SIGNED_URL_S_MAX,
   TOKEN_S_MAX,
   OPERATIONS,
   covers,
@@ -29,7 +29,7 @@ const BODY_BYTES_MAX = 64 * 1024
 const DETAIL_LENGTH_MAX = 500
 const NO_STORE = { 'cache-control': 'no-store' }
 
-/** Returns the token and link routes. */
+/** Returns the routes for tokens and signed URLs. */
 export function accessRoutes(deps: GatewayDeps): Route[] {
   const { guard, compression } = deps
   const body = (context: Context): Promise<Uint8Array> =>
@@ -82,15 +82,15 @@ export function accessRoutes(deps: GatewayDeps): Route[] {
       },
       handle: async (context) => {
         const { signers, caller } = requireSigners(context, guard?.auth.signers)
-        const { path, seconds } = parseLinkRequest(await body(context))
-        const link = await signers.links.sign(path, seconds, (topics) =>
+        const { path, seconds } = parseUrlRequest(await body(context))
+        const signed = await signers.urls.sign(path, seconds, (topics) =>
           bind(caller, [{ action: 'read', topics }]),
         )
-        if (link === null) {
+        if (signed === null) {
           throw badRequest("'path' must be under /v1/topics/ or /v1/archive/ and contain no '%'.")
         }
-        caller.check('read', link.topic)
-        const url = new URL(link.path, context.req.url).href
+        caller.check('read', signed.topic)
+        const url = new URL(signed.path, context.req.url).href
         return context.json({ url }, 200, NO_STORE)
       },
     },
@@ -115,7 +115,7 @@ function requireSigners(
         'value on all gateways.',
     })
   }
-  checkCanDelegate(context, 'tokens and links')
+  checkCanDelegate(context, 'tokens and signed URLs')
   return { signers, caller }
 }
 
@@ -151,9 +151,9 @@ function parseTokenRequest(body: Uint8Array): { grants: Grant[]; seconds: number
   return { grants, seconds }
 }
 
-function parseLinkRequest(body: Uint8Array): { path: string; seconds: number } {
+function parseUrlRequest(body: Uint8Array): { path: string; seconds: number } {
   let path = ''
-  const seconds = parseWithTtl(body, LINK_S_MAX, 'path', (reader) => (path = reader.string()))
+  const seconds = parseWithTtl(body, SIGNED_URL_S_MAX, 'path', (reader) => (path = reader.string()))
   return { path, seconds }
 }
 

@@ -28,7 +28,7 @@ import { Topology, type Peer, type TopologyOptions } from './topology.ts'
 const WRITE_TIMEOUT_MS = 35_000
 /**
  * A request fails after this many brokers of a cluster have reported that they cannot serve it.
- * Each has already waited for a failover, but the first may be cut off from the leader.
+ * Each has already waited for a failover, but the first may be isolated from the leader.
  */
 const REPORTS_MAX = 2
 /** Additional missed health checks before a write or a stream is aborted. */
@@ -189,7 +189,7 @@ export class Brokers {
         const headers = responseOfError(error)?.headers
         const isReport = headers?.has(ROUTING.cluster) === true
         if (isReport || failure === null) failure = error
-        // A broker speaks only for itself if it is cut off, or if any replica may answer.
+        // A broker speaks only for itself if it is isolated, or if any replica may answer.
         const isForAll = isReport && !headers.has(ROUTING.isolated) && request.read !== 'any'
         if (isForAll && ++reports === REPORTS_MAX) break
       }

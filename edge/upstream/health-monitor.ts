@@ -4,7 +4,7 @@
 //
 // For example, a read has had no response for 300 ms. If the broker answers the check, the read
 // keeps waiting, and the next check follows after 600 ms. If the broker misses several checks in a
-// row, it is stopped or cut off, and the read is given up.
+// row, it is stopped or isolated, and the read is given up.
 //
 //   healthy ──consecutive missed health checks──▶ unresponsive ──any response──▶ healthy
 //

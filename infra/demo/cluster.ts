@@ -1,7 +1,7 @@
 // `npm run cluster` runs three brokers and a gateway on loopback, and shows their status. The keys
 // 1 to 3 kill or restart a broker. The data lives in a temporary directory that is deleted at exit.
 // Without a terminal, the status is printed whenever it changes and keys come from standard input.
-// `--regions` adds broker 4, a second cluster that mirrors the first through the link `dr`.
+// `--regions` adds broker 4, a second cluster that copies the first through the link `dr`.
 import { mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -197,7 +197,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Mirror {{ $labels.store }} lacks {{ $value }} segments.
+          summary: Secondary store {{ $labels.store }} lacks {{ $value }} segments.
           runbook: docs/deploy/runbook.md#stratalogmirrorbehind
       - alert: StratalogArchiveDamaged
         expr: stratalog_tier_scrub_findings{fault!="orphaned"} > 0

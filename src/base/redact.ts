@@ -6,7 +6,7 @@
 //
 // The input is often quoted because it is malformed, so they match text instead of parsing it.
 
-/** The placeholder for a secret. */
+/** The text that replaces a secret. */
 export const HIDDEN = '[hidden]'
 
 /**

@@ -1,6 +1,6 @@
 // One broker: a list of services under one supervisor. assembly/core.ts opens the metadata and the
 // log, and assembly/wiring.ts adds the rest. All I/O goes through ports, which main.ts supplies.
-// A bug halts the broker, which cuts off the network, the disk and the bucket at once.
+// A bug halts the broker, which blocks the network, the disk and the bucket at once.
 import { watchAssertions } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
 import type { ClusterMember } from '../cluster/member/cluster-member.ts'
@@ -28,7 +28,7 @@ export interface BrokerHealth {
 export interface Broker extends Wired, Parts {
   readonly clusterId: string
   readonly store: LogStore
-  /** The main store and the mirrors. */
+  /** The main store and the secondary stores. */
   readonly stores: readonly { readonly name: string; readonly claimed: boolean }[]
   /** The advertised address of the internal listener. */
   readonly internalAddress: Address

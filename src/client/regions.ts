@@ -5,7 +5,7 @@ import type { ConnectOptions } from './transport.ts'
 
 /** How to reach two regions. Both get the same credentials. */
 export interface RegionOptions extends ConnectOptions {
-  /** A gateway of a cluster that mirrors the one at `url`. */
+  /** A gateway of a cluster that has mirrors of the one at `url`. */
   readonly fallbackUrl: string
 }
 

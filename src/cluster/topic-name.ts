@@ -72,7 +72,7 @@ export const isInternalTopic = (name: string): boolean =>
 export const isHiddenTopic = (name: string): boolean =>
   isInternalTopic(name) && TOPIC_ROLES.get(name) !== 'audit'
 
-/** Whether a topic holds users' records, so that a restore must cut it like the others. */
+/** Whether a topic holds users' records, so that a restore must truncate it like the others. */
 export const hasUserRecords = (name: string): boolean =>
   !isHiddenTopic(name) || isDeadJobsTopic(name)
 

@@ -72,7 +72,7 @@ const processSettings: readonly Setting[] = [
   string('store.url', null, 'Object store URL. Defaults to a directory inside data.dir.', {
     check: checkStoreUrl,
   }),
-  list('store.mirrors', '', 'Additional object stores for tier.stores, as NAME=URL.', {
+  list('store.mirrors', '', 'Secondary object stores for tier.stores, as NAME=URL.', {
     check: checkMirrors,
   }),
   list('cluster.peers', '', 'Brokers that found the cluster together, as ID@HOST:PORT.', {

@@ -54,7 +54,7 @@ export interface CoordinatorLog {
   /** Returns 0 if the appended batches do not fence a producer or a marker, else an error code. */
   check(partition: number, write: Producer | Marker): number
   /** Whether this broker has lost contact with the cluster, and another may lead by now. */
-  isCutOff?(partition: number): boolean
+  isIsolated?(partition: number): boolean
   /** Asks a write quorum whether this broker still leads in `epoch`. Resolves in bounded time. */
   confirm(partition: number, epoch: number): Promise<boolean>
   /**

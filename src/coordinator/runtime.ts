@@ -171,7 +171,7 @@ export class CoordinatorRuntime<State extends StateMachine> {
     if (this.#isClosed) return COORDINATOR_NOT_AVAILABLE
     const slot = this.#slots.get(index)
     if (slot === undefined) return NOT_COORDINATOR
-    if (this.#ports.log.isCutOff?.(index) === true) {
+    if (this.#ports.log.isIsolated?.(index) === true) {
       // This also sends away the requests that wait, such as the joins of a rebalance.
       if (slot.loaded?.isOpen === true) this.reopen(index)
       return NOT_COORDINATOR

@@ -1,6 +1,6 @@
 // Supervises background tasks that no caller awaits, so that none fails silently (INV-83). A failed
 // task is reported by name. The supervisor never restarts a task. A task that can recover must do
-// so itself. A bug halts the supervisor for good, which cuts off the ports of halting.ts.
+// so itself. A bug halts the supervisor for good, which blocks the ports of halting.ts.
 //
 //   open ──drain()──▶ draining        (tasks may now also end with OperatingError `closed`)
 //   any state ──a failed assertion, or an exception in a callback──▶ halted

@@ -5,8 +5,8 @@ import type { Disk } from '../ports/disk.ts'
 /** Options of `replaceFile`. */
 export interface ReplaceOptions {
   /**
-   * Whether to sync the file and its directory. Without the syncs a power cut may leave the file
-   * old, empty or torn, so use false only for caches that carry a checksum.
+   * Whether to sync the file and its directory. Without the syncs a power failure may leave the
+   * file old, empty or torn, so use false only for caches that carry a checksum.
    */
   readonly durable: boolean
   /** Suffix of the temporary file. The default is `.new`. */

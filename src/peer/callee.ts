@@ -1,6 +1,6 @@
 // The serving side of calls. Handlers start in the order of their requests and run concurrently. A
-// handler's signal aborts when the caller cancels the call or the link closes, so this side needs
-// no timers.
+// handler's signal aborts when the caller cancels the call or the channel closes, so this side
+// needs no timers.
 import { assert } from '../base/assert.ts'
 import { ErrorCode } from '../base/error-codes.ts'
 import { FormatError, KafkaError, OperatingError, asError } from '../base/errors.ts'
@@ -12,17 +12,17 @@ import type { MethodHandler, PeerMethod } from './calls.ts'
 import type { ResponseHeader } from './messages.ts'
 import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
 import type { PeerLog } from './peer-log.ts'
-import type { LinkHandler, PeerLink } from './peers.ts'
+import type { ChannelHandler, PeerChannel } from './peers.ts'
 import { overloaded, unserved } from './refusals.ts'
 
 const MESSAGE_LENGTH_MAX = 4096
 
 /** Decodes a request, runs its handler and returns the encoded response. */
-type Serve = (body: Reader, link: PeerLink, signal: AbortSignal) => Promise<Uint8Array>
+type Serve = (body: Reader, channel: PeerChannel, signal: AbortSignal) => Promise<Uint8Array>
 
 type Served = Readonly<{ name: string; serve: Serve; handler: unknown }>
 
-/** Serves the methods of one broker on all its links. */
+/** Serves the methods of one broker on all its channels. */
 export class Callee {
   readonly #selfId: number
   readonly #log: PeerLog
@@ -50,8 +50,8 @@ export class Callee {
     return (await handler(request, this.#selfId, signal ?? new AbortController().signal)) as R
   }
 
-  /** Returns the handler of an inbound link. */
-  accept(link: PeerLink): LinkHandler {
+  /** Returns the handler of an inbound channel. */
+  accept(channel: PeerChannel): ChannelHandler {
     const running = new Map<number, AbortController>()
     const cancel = (id: number): void =>
       running.get(id)?.abort(new OperatingError('closed', 'The caller has cancelled the call'))
@@ -62,7 +62,7 @@ export class Callee {
         const { id, key } = decode(REQUEST_HEADER, 0, body)
         if (key === CANCEL_KEY) cancel(id)
         else if (running.has(id)) throw new FormatError('Two calls have the same id')
-        else void this.#respond(link, running, { id, key, body })
+        else void this.#respond(channel, running, { id, key, body })
       },
       onClose: () => {
         for (const id of running.keys()) cancel(id)
@@ -71,7 +71,7 @@ export class Callee {
   }
 
   async #respond(
-    link: PeerLink,
+    channel: PeerChannel,
     running: Map<number, AbortController>,
     { id, key, body }: { readonly id: number; readonly key: number; readonly body: Reader },
   ): Promise<void> {
@@ -81,15 +81,15 @@ export class Callee {
     try {
       if (method === undefined) throw unserved(this.#selfId, key)
       if (running.size > CALLS_MAX) throw overloaded(this.#selfId)
-      const response = await method.serve(body, link, abort.signal)
+      const response = await method.serve(body, channel, abort.signal)
       if (abort.signal.aborted) return
-      const isFull = link.queuedBytes > QUEUED_BYTES_MAX
-      if (isFull) link.send([encoded(RESPONSE_HEADER, { id, failure: 'dropped' })])
-      else link.send([encoded(RESPONSE_HEADER, { id }), response])
+      const isFull = channel.queuedBytes > QUEUED_BYTES_MAX
+      if (isFull) channel.send([encoded(RESPONSE_HEADER, { id, failure: 'dropped' })])
+      else channel.send([encoded(RESPONSE_HEADER, { id }), response])
     } catch (error) {
       if (abort.signal.aborted) return
       const failure = this.#describe(method?.name ?? '', asError(error))
-      link.send([encoded(RESPONSE_HEADER, { id, ...failure })])
+      channel.send([encoded(RESPONSE_HEADER, { id, ...failure })])
     } finally {
       running.delete(id)
     }

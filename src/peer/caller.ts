@@ -1,5 +1,6 @@
-// The calling side of one link. Calls wait for the link to open, are sent in order, and complete in
-// any order. A call is sent at most once. When the link ends, its pending calls fail.
+// The calling side of one channel. Calls wait for the channel to open, are sent in order, and
+// complete in any order. A call is sent at most once. When the channel ends, its pending calls
+// fail.
 import type { OperatingErrorKind } from '../base/errors.ts'
 import { KafkaError, OperatingError, asError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
@@ -9,18 +10,18 @@ import { decode } from '../wire/codec.ts'
 import type { Input } from '../wire/schema.ts'
 import { CallError, type CallFailure, type PeerMethod } from './calls.ts'
 import { CANCEL_KEY, REQUEST_HEADER, RESPONSE_HEADER, encoded, versionOn } from './messages.ts'
-import type { LinkHandler, PeerLink } from './peers.ts'
+import type { ChannelHandler, PeerChannel } from './peers.ts'
 import { refusalOf } from './refusals.ts'
 
-/** The maximum number of pending calls on a link. Further calls fail with `retry`. */
+/** The maximum number of pending calls on a channel. Further calls fail with `retry`. */
 export const CALLS_MAX = 32_768
-/** Calls also fail with `retry` while a link has more unsent bytes than this. */
+/** Calls also fail with `retry` while a channel has more unsent bytes than this. */
 export const QUEUED_BYTES_MAX: number = 64 * MiB
 
 interface Pending {
   readonly key: number
-  send(link: PeerLink): void
-  resolve(body: Reader, linkVersion: number): void
+  send(channel: PeerChannel): void
+  resolve(body: Reader, channelVersion: number): void
   reject(error: Error): void
 }
 
@@ -29,7 +30,7 @@ export class Caller {
   readonly #clock: Clock
   readonly #target: string
   readonly #pending = new Map<number, Pending>()
-  #link: PeerLink | null = null
+  #channel: PeerChannel | null = null
   #nextId = 0
 
   /** `target` names the peer in messages. */
@@ -59,7 +60,7 @@ export class Caller {
       result.reject(error)
     }
     const abandon = (error: unknown): void => {
-      this.#link?.send([encoded(REQUEST_HEADER, { id, key: CANCEL_KEY })])
+      this.#channel?.send([encoded(REQUEST_HEADER, { id, key: CANCEL_KEY })])
       reject(error)
     }
     const onAbort = (): void => abandon(signal?.reason)
@@ -70,26 +71,26 @@ export class Caller {
     const pending: Pending = {
       key: method.key,
       reject,
-      resolve: (body, linkVersion) => {
-        result.resolve(decode(method.response, versionOn(method.response, linkVersion), body))
+      resolve: (body, channelVersion) => {
+        result.resolve(decode(method.response, versionOn(method.response, channelVersion), body))
         finish()
       },
-      send: (link) => {
-        const body = encoded(method.request, request as Input<Q>, link.version)
-        link.send([encoded(REQUEST_HEADER, { id, key: method.key }), body])
+      send: (channel) => {
+        const body = encoded(method.request, request as Input<Q>, channel.version)
+        channel.send([encoded(REQUEST_HEADER, { id, key: method.key }), body])
       },
     }
     this.#pending.set(id, pending)
-    if (this.#link !== null) this.#send(pending, this.#link)
+    if (this.#channel !== null) this.#send(pending, this.#channel)
     return result.promise
   }
 
-  /** Sends the waiting calls and returns the link's handler. */
-  open(link: PeerLink): LinkHandler {
-    this.#link = link
-    for (const pending of this.#pending.values()) this.#send(pending, link)
+  /** Sends the waiting calls and returns the channel's handler. */
+  open(channel: PeerChannel): ChannelHandler {
+    this.#channel = channel
+    for (const pending of this.#pending.values()) this.#send(pending, channel)
     return {
-      onFrame: (frame) => this.#onResponse(frame, link),
+      onFrame: (frame) => this.#onResponse(frame, channel),
       onClose: () => this.fail(this.#unanswered('the connection closed before it responded')),
     }
   }
@@ -99,34 +100,34 @@ export class Caller {
     for (const pending of this.#pending.values()) pending.reject(error)
   }
 
-  #send(pending: Pending, link: PeerLink): void {
+  #send(pending: Pending, channel: PeerChannel): void {
     try {
-      if (link.queuedBytes > QUEUED_BYTES_MAX)
+      if (channel.queuedBytes > QUEUED_BYTES_MAX)
         pending.reject(this.#error('unstarted', 'its queue is full'))
-      else pending.send(link)
+      else pending.send(channel)
     } catch (error) {
       // A request that cannot be encoded fails only its own call.
       pending.reject(asError(error))
     }
   }
 
-  #onResponse(frame: Uint8Array, link: PeerLink): void {
+  #onResponse(frame: Uint8Array, channel: PeerChannel): void {
     // The response outlives the borrowed frame.
     const reader = new Reader(new Uint8Array(frame))
     const { id, failure, code, message } = decode(RESPONSE_HEADER, 0, reader)
     const pending = this.#pending.get(id)
     if (pending === undefined) return
-    if (failure === '') pending.resolve(reader, link.version)
+    if (failure === '') pending.resolve(reader, channel.version)
     else if (failure === 'dropped') pending.reject(this.#unanswered('its response queue is full'))
     else if (failure === 'kafka') pending.reject(new KafkaError(code, message))
     else {
-      const refusal = refusalOf(message, link.peerId, pending.key)
+      const refusal = refusalOf(message, channel.peerId, pending.key)
       pending.reject(refusal ?? new OperatingError(failure as OperatingErrorKind, message))
     }
   }
 
   #unanswered(why: string): CallError {
-    return this.#error(this.#link === null ? 'unstarted' : 'unanswered', why)
+    return this.#error(this.#channel === null ? 'unstarted' : 'unanswered', why)
   }
 
   #error(failure: CallFailure, why: string): CallError {

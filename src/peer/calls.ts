@@ -14,16 +14,16 @@ import type { Schema } from '../wire/schema.ts'
 /** The default time limit. It is short, so that the retry of a call soon reaches a new leader. */
 export const CALL_MS = 2500
 
-/** A channel that carries calls. `forward` is for calls that carry records. */
-export type CallChannel = 'calls' | 'forward'
+/** The kinds of channel that carry calls. `forward` is for calls that carry records. */
+export type CallKind = 'calls' | 'forward'
 
-/** A remote procedure. Its schemas use the link's version, clamped to their own range. */
+/** A remote procedure. Its schemas use the channel's version, clamped to their own range. */
 export interface PeerMethod<Q, R> {
   readonly key: number
   readonly request: Schema<Q>
   readonly response: Schema<R>
   /** Defaults to `calls`. */
-  readonly channel?: CallChannel
+  readonly channel?: CallKind
 }
 
 /** Serves a method. It owns the request's bytes. `signal` aborts when the caller has given up. */

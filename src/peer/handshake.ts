@@ -33,7 +33,7 @@ export interface HandshakeOptions {
 export interface Agreement {
   readonly theirs: Hello
   readonly version: number
-  /** Empty if the acceptor does not serve the requested channel. */
+  /** Empty if the acceptor does not serve the requested kind of channel. */
   readonly channel: string
 }
 

@@ -1,5 +1,5 @@
-// All internal connections of one broker. It accepts and opens links, bounds those that have not
-// authenticated, and explains failed attempts. One timer ticks all links, and it runs only while
+// All internal connections of one broker. It accepts and opens channels, bounds those that have not
+// authenticated, and explains failed attempts. One timer ticks all channels, and it runs only while
 // there are any. Retries are the caller's job.
 import type { FormatError } from '../base/errors.ts'
 import { OperatingError, asError } from '../base/errors.ts'
@@ -11,12 +11,12 @@ import type { Counter, Telemetry } from '../ports/telemetry.ts'
 import { CallError } from './calls.ts'
 import { FrameWriter } from './frames.ts'
 import { areOtherClusters } from './handshake.ts'
-import type { LinkEnd, LinkOwner } from './link.ts'
-import { Link, TICK_MS } from './link.ts'
+import type { ChannelEnd, ChannelOwner } from './link.ts'
+import { Channel, TICK_MS } from './link.ts'
 import type { Hello, VersionRange } from './messages.ts'
 import { PEER_VERSIONS } from './messages.ts'
 import type { PeerLog } from './peer-log.ts'
-import type { Channel, LinkHandler, OpenLink, PeerLink } from './peers.ts'
+import type { ChannelKind, ChannelHandler, OpenChannel, PeerChannel } from './peers.ts'
 import { ANONYMOUS, Processes, type PeerProcess } from './processes.ts'
 
 const CONNECT_MS = 1000
@@ -49,21 +49,21 @@ export interface PeerNetworkOptions {
   readonly versions?: VersionRange
 }
 
-/** Why an attempt did not open a link. */
+/** Why an attempt did not open a channel. */
 export interface DialFailure {
   /** `vacant` means that the host refused the connection, and `reset` that it was cut short. */
   readonly cause: 'vacant' | 'reset' | 'unserved' | 'other'
   readonly error: CallError
 }
 
-/** One attempt to open a link. */
+/** One attempt to open a channel. */
 export interface Dial {
   readonly to: number | Address
   /** Null only checks that the peer completes a handshake. */
-  readonly channel: Channel | null
-  /** Returns the link's handler, or null to close it. */
-  open(link: PeerLink): LinkHandler | null
-  /** Called once, asynchronously. `failure` is null if the link had opened. */
+  readonly kind: ChannelKind | null
+  /** Returns the channel's handler, or null to close it. */
+  open(channel: PeerChannel): ChannelHandler | null
+  /** Called once, asynchronously. `failure` is null if the channel had opened. */
   ended(failure: DialFailure | null): void
 }
 
@@ -73,18 +73,18 @@ export function targetText(to: number | Address): string {
   return to.host.includes(':') ? `[${to.host}]:${to.port}` : `${to.host}:${to.port}`
 }
 
-/** Owns the links of one broker. */
-export class LinkSet {
-  /** The acceptor of each served channel. */
-  readonly served: Map<string, OpenLink> = new Map()
+/** Owns the channels of one broker. */
+export class ChannelSet {
+  /** The acceptor of each served kind. */
+  readonly served: Map<string, OpenChannel> = new Map()
   readonly #options: PeerNetworkOptions
   readonly #log: PeerLog
   readonly #onReset: (peerId: number) => void
   readonly #writer = new FrameWriter()
-  readonly #links = new Set<Link>()
+  readonly #channels = new Set<Channel>()
   #processes = new Processes()
-  /** Inbound links that have not opened, oldest first. */
-  readonly #handshaking = new Set<Link>()
+  /** Inbound channels that have not opened, oldest first. */
+  readonly #handshaking = new Set<Channel>()
   readonly #connecting = new Set<Cancel>()
   readonly #rejections: Counter
   #cancelTick: Cancel | null = null
@@ -99,7 +99,7 @@ export class LinkSet {
       'stratalog_peer_connections_rejected_total',
       'Inbound internal connections that failed the handshake.',
     )
-    const count = (): number => this.#links.size
+    const count = (): number => this.#channels.size
     telemetry.gauge('stratalog_peer_connections', 'Open internal connections.', count)
   }
 
@@ -110,23 +110,23 @@ export class LinkSet {
       this.#handshaking.delete(oldest)
       oldest.close()
     }
-    const link = this.#add(connection, null, {
-      agreed: (link, { channel }) => {
-        this.#handshaking.delete(link)
-        return this.served.get(channel)?.(link) ?? null
+    const channel = this.#add(connection, null, {
+      agreed: (channel, { channel: kind }) => {
+        this.#handshaking.delete(channel)
+        return this.served.get(kind)?.(channel) ?? null
       },
-      ended: (link, { wasOpen, fault }) => {
-        this.#handshaking.delete(link)
+      ended: (channel, { wasOpen, fault }) => {
+        this.#handshaking.delete(channel)
         if (wasOpen || fault === null) return
         this.#rejections.value++
         this.#log.rejected(connection.peer, rejectionOf(fault).message)
       },
     })
-    this.#handshaking.add(link)
-    return link
+    this.#handshaking.add(channel)
+    return channel
   }
 
-  /** Makes one attempt. Cancelling it abandons the attempt or closes its link. */
+  /** Makes one attempt. Cancelling it abandons the attempt or closes its channel. */
   connect(dial: Dial): Cancel {
     const { network, clock, addressOf } = this.#options
     const { to } = dial
@@ -134,7 +134,7 @@ export class LinkSet {
     const at = address === null || address === to ? '' : ` at ${targetText(address)}`
     const action = `Cannot reach ${targetText(to)}${at}`
     const abort = new AbortController()
-    let link: Link | null = null
+    let channel: Channel | null = null
     const giveUp = (error: Error): void => {
       if (!this.#connecting.delete(cancel)) return
       cancelTimeout()
@@ -142,20 +142,20 @@ export class LinkSet {
       const failure = this.#connectFailure(action, error)
       void Promise.resolve().then(() => dial.ended(failure))
     }
-    const cancel = (): void => (link === null ? giveUp(new Error('cancelled')) : link.close())
+    const cancel = (): void => (channel === null ? giveUp(new Error('cancelled')) : channel.close())
     const cancelTimeout = clock.after(CONNECT_MS, () => giveUp(new Error('ETIMEDOUT')))
     const open = (connection: Connection): ConnectionHandler => {
       const isWanted = this.#connecting.delete(cancel)
       cancelTimeout()
-      link = this.#add(connection, dial, {
-        agreed: (opened, { channel }) => (channel === '' ? null : dial.open(opened)),
+      channel = this.#add(connection, dial, {
+        agreed: (opened, { channel: kind }) => (kind === '' ? null : dial.open(opened)),
         ended: (_, end) => {
           if (isWanted) dial.ended(end.wasOpen ? null : this.#handshakeFailure(action, end))
         },
       })
-      if (!isWanted) this.#closeSoon(link)
-      else link.start()
-      return link
+      if (!isWanted) this.#closeSoon(channel)
+      else channel.start()
+      return channel
     }
     this.#connecting.add(cancel)
     if (address === null) giveUp(new Error('its address is not known'))
@@ -167,20 +167,20 @@ export class LinkSet {
     return cancel
   }
 
-  /** Notes a registration in the metadata, and closes the links of the processes before it. */
+  /** Notes a registration in the metadata, and closes the channels of the processes before it. */
   registered(id: number, process: PeerProcess): void {
     if (id === this.#options.selfId || !this.#processes.note(id, process)) return
     // An anonymous process may be the old one. The new one just connects again.
-    for (const link of this.#links) {
-      const isDoubtful = link.process.incarnation === '' && link.channel === 'replication'
-      if (link.peerId === id && isDoubtful) link.close()
+    for (const channel of this.#channels) {
+      const isDoubtful = channel.process.incarnation === '' && channel.kind === 'replication'
+      if (channel.peerId === id && isDoubtful) channel.close()
     }
     this.#closeReplaced()
   }
 
   forgetPeers(): void {
     this.#processes = new Processes()
-    for (const link of this.#links) link.close()
+    for (const channel of this.#channels) channel.close()
   }
 
   get #self(): PeerProcess {
@@ -188,70 +188,70 @@ export class LinkSet {
   }
 
   /** A broker judges others only once it has registered. Its metadata may be outdated before. */
-  #isReplaced({ peerId, process, channel }: Link): boolean {
+  #isReplaced({ peerId, process, kind }: Channel): boolean {
     if (this.#self.brokerEpoch < 0) return false
-    return this.#processes.isReplaced(peerId, process, channel === 'replication')
+    return this.#processes.isReplaced(peerId, process, kind === 'replication')
   }
 
   #closeReplaced(): void {
-    for (const link of this.#links) if (this.#isReplaced(link)) link.close()
+    for (const channel of this.#channels) if (this.#isReplaced(channel)) channel.close()
   }
 
-  /** Whether both sides of a new link are the newest processes of their brokers. */
-  #isCurrent(link: Link, theirs: Hello, address: string): boolean {
+  /** Whether both sides of a new channel are the newest processes of their brokers. */
+  #isCurrent(channel: Channel, theirs: Hello, address: string): boolean {
     const { brokerEpoch } = this.#self
     if (brokerEpoch >= 0 && theirs.yourEpoch > brokerEpoch) {
       this.#options.onReplaced?.()
       return false
     }
-    const isNewer = this.#processes.meet(link.peerId, theirs)
-    if (isNewer || link.channel === 'replication') this.#closeReplaced()
-    if (!this.#isReplaced(link)) return true
-    this.#log.rejected(address, `a newer process has registered as broker ${link.peerId}`)
+    const isNewer = this.#processes.meet(channel.peerId, theirs)
+    if (isNewer || channel.kind === 'replication') this.#closeReplaced()
+    if (!this.#isReplaced(channel)) return true
+    this.#log.rejected(address, `a newer process has registered as broker ${channel.peerId}`)
     return false
   }
 
-  /** Closes all links, and resolves once their handlers know. */
+  /** Closes all channels, and resolves once their handlers know. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#onEmpty = resolve
       for (const cancel of this.#connecting) cancel()
-      for (const link of this.#links) link.close()
-      if (this.#links.size === 0) resolve()
+      for (const channel of this.#channels) channel.close()
+      if (this.#channels.size === 0) resolve()
     })
   }
 
-  /** Closes a new link once the transport has installed it as the connection's handler. */
-  #closeSoon(link: Link): void {
-    void Promise.resolve().then(() => link.close())
+  /** Closes a new channel once the transport has installed it as the connection's handler. */
+  #closeSoon(channel: Channel): void {
+    void Promise.resolve().then(() => channel.close())
   }
 
-  #add(connection: Connection, dial: Dial | null, owner: LinkOwner): Link {
+  #add(connection: Connection, dial: Dial | null, owner: ChannelOwner): Channel {
     const { crypto, key, clock } = this.#options
     const hello = (theirs: Hello | null): Hello => this.#hello(dial, theirs)
     const handshake = { crypto, key, isDialer: dial !== null, hello }
-    const link = new Link(connection, this.#writer, handshake, {
-      agreed: (link, agreement) => {
-        this.#log.checkClock(link.peerId, agreement.theirs.wallMs)
-        if (!this.#isCurrent(link, agreement.theirs, connection.peer)) return null
-        return owner.agreed(link, agreement)
+    const channel = new Channel(connection, this.#writer, handshake, {
+      agreed: (channel, agreement) => {
+        this.#log.checkClock(channel.peerId, agreement.theirs.wallMs)
+        if (!this.#isCurrent(channel, agreement.theirs, connection.peer)) return null
+        return owner.agreed(channel, agreement)
       },
-      ended: (link, end) => {
-        this.#remove(link, end)
-        owner.ended(link, end)
+      ended: (channel, end) => {
+        this.#remove(channel, end)
+        owner.ended(channel, end)
       },
     })
-    this.#links.add(link)
+    this.#channels.add(channel)
     this.#cancelTick ??= clock.after(TICK_MS, () => this.#tick())
-    if (this.#onEmpty !== null) this.#closeSoon(link)
-    return link
+    if (this.#onEmpty !== null) this.#closeSoon(channel)
+    return channel
   }
 
-  #remove(link: Link, { wasOpen, cause, fault }: LinkEnd): void {
-    this.#links.delete(link)
-    if (wasOpen && fault !== null) this.#log.malformed(link.peerId, fault.message)
-    if (wasOpen && cause === 'reset') this.#onReset(link.peerId)
-    if (this.#links.size > 0) return
+  #remove(channel: Channel, { wasOpen, cause, fault }: ChannelEnd): void {
+    this.#channels.delete(channel)
+    if (wasOpen && fault !== null) this.#log.malformed(channel.peerId, fault.message)
+    if (wasOpen && cause === 'reset') this.#onReset(channel.peerId)
+    if (this.#channels.size > 0) return
     this.#cancelTick?.()
     this.#cancelTick = null
     this.#onEmpty?.()
@@ -272,7 +272,7 @@ export class LinkSet {
       expectedId,
       clusterId: this.#clusterId(),
       restores: this.#clusterId() === null ? 0 : (this.#options.restores?.() ?? 0),
-      channel: isServed ? theirs.channel : (dial?.channel ?? ''),
+      channel: isServed ? theirs.channel : (dial?.kind ?? ''),
       wallMs: clock.wallMs(),
     }
   }
@@ -283,11 +283,12 @@ export class LinkSet {
 
   #tick(): void {
     this.#cancelTick = this.#options.clock.after(TICK_MS, () => this.#tick())
-    // This broker may have learned its cluster since a link's handshake.
+    // This broker may have learned its cluster since a channel's handshake.
     const clusterId = this.#clusterId()
-    for (const link of this.#links) {
-      if (areOtherClusters(clusterId, link.clusterId) || this.#isReplaced(link)) link.close()
-      else link.tick()
+    for (const channel of this.#channels) {
+      if (areOtherClusters(clusterId, channel.clusterId) || this.#isReplaced(channel))
+        channel.close()
+      else channel.tick()
     }
   }
 
@@ -307,7 +308,7 @@ export class LinkSet {
     return { cause: errno === 'ECONNRESET' ? 'reset' : 'other', error }
   }
 
-  #handshakeFailure(action: string, { cause, fault }: LinkEnd): DialFailure {
+  #handshakeFailure(action: string, { cause, fault }: ChannelEnd): DialFailure {
     if (fault !== null) {
       const { kind, message } = rejectionOf(fault)
       const error = new CallError('unreachable', `${action}: ${message}`, kind, fault)

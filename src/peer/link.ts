@@ -3,8 +3,8 @@
 //   handshaking ──agreement──▶ open ──▶ closed
 //   handshaking ──rejection, malformed bytes, deadline──▶ closed
 //
-// A link counts silence in ticks instead of elapsed time. A pause of this process delays the ticks
-// too, so it is not mistaken for the peer's silence.
+// A channel counts silence in ticks instead of elapsed time. A pause of this process delays the
+// ticks too, so it is not mistaken for the peer's silence.
 import { FormatError, OperatingError } from '../base/errors.ts'
 import { KiB } from '../base/units.ts'
 import type { Connection, ConnectionHandler } from '../ports/network.ts'
@@ -12,56 +12,56 @@ import type { FrameWriter } from './frames.ts'
 import { FRAME_BYTES_MAX, FrameReader, PING } from './frames.ts'
 import type { Agreement, HandshakeOptions } from './handshake.ts'
 import { Handshake } from './handshake.ts'
-import type { CloseCause, LinkHandler, PeerLink } from './peers.ts'
+import type { CloseCause, ChannelHandler, PeerChannel } from './peers.ts'
 import { ANONYMOUS, type PeerProcess } from './processes.ts'
 
-/** The interval between calls of `Link.tick`. */
+/** The interval between calls of `Channel.tick`. */
 export const TICK_MS = 1000
-/** A link closes after this many whole ticks of silence, or of handshaking. */
+/** A channel closes after this many whole ticks of silence, or of handshaking. */
 const SILENT_TICKS_MAX = 3
 const HANDSHAKE_FRAME_BYTES_MAX = KiB
 
-/** Describes how a link ended. */
-export interface LinkEnd {
+/** Describes how a channel ended. */
+export interface ChannelEnd {
   readonly cause: CloseCause
   readonly wasOpen: boolean
   /** The handshake's rejection, or the error in a malformed frame. */
   readonly fault: OperatingError | FormatError | null
 }
 
-/** Receives a link's changes of state. */
-export interface LinkOwner {
-  /** Returns the link's handler, or null to close it. */
-  agreed(link: Link, agreement: Agreement): LinkHandler | null
+/** Receives a channel's changes of state. */
+export interface ChannelOwner {
+  /** Returns the channel's handler, or null to close it. */
+  agreed(channel: Channel, agreement: Agreement): ChannelHandler | null
   /** Called exactly once, after the handler's `onClose`. */
-  ended(link: Link, end: LinkEnd): void
+  ended(channel: Channel, end: ChannelEnd): void
 }
 
 /** A connection to another broker. */
-export class Link implements PeerLink, ConnectionHandler {
+export class Channel implements PeerChannel, ConnectionHandler {
   peerId = -1
   version = -1
   /** The peer's cluster at the time of the handshake. */
   clusterId: string | null = null
   /** The peer's process at the time of the handshake. */
   process: PeerProcess = ANONYMOUS
-  channel = ''
+  kind = ''
   readonly #connection: Connection
   readonly #writer: FrameWriter
   readonly #reader = new FrameReader(HANDSHAKE_FRAME_BYTES_MAX, (frame) => this.#onFrame(frame))
   readonly #handshake: Handshake
-  readonly #owner: LinkOwner
-  #handler: LinkHandler | null = null
+  readonly #owner: ChannelOwner
+  #handler: ChannelHandler | null = null
   #silentTicks = 0
-  /** Set once the link is closing. */
+  /** Set once the channel is closing. */
   #cause: CloseCause | null = null
-  #fault: LinkEnd['fault'] = null
+  #fault: ChannelEnd['fault'] = null
 
   constructor(
     connection: Connection,
     writer: FrameWriter,
     handshake: Omit<HandshakeOptions, 'send'>,
-    owner: LinkOwner,
+    owner: ChannelOwner,
   ) {
     this.#connection = connection
     this.#writer = writer
@@ -87,7 +87,7 @@ export class Link implements PeerLink, ConnectionHandler {
     this.#connection.destroy()
   }
 
-  /** Pings the peer, or closes the link if the peer has been silent for too long. */
+  /** Pings the peer, or closes the channel if the peer has been silent for too long. */
   tick(): void {
     if (++this.#silentTicks > SILENT_TICKS_MAX) {
       this.#cause ??= 'silent'
@@ -138,7 +138,7 @@ export class Link implements PeerLink, ConnectionHandler {
       this.peerId = outcome.theirs.nodeId
       this.clusterId = outcome.theirs.clusterId
       this.process = outcome.theirs
-      this.channel = outcome.channel
+      this.kind = outcome.channel
       this.version = outcome.version
       this.#handler = this.#owner.agreed(this, outcome)
     }

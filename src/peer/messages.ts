@@ -45,7 +45,7 @@ export interface Hello extends PeerProcess {
   readonly expectedId: number
   /** Null until the sender knows its cluster. */
   readonly clusterId: string | null
-  /** The channel that the dialer requests and the acceptor confirms. Empty for none. */
+  /** The kind of channel that the dialer requests and the acceptor confirms. Empty for none. */
   readonly channel: string
   readonly wallMs: number
   /** The highest broker epoch of the other side that the sender knows, or -1. */
@@ -98,13 +98,13 @@ export const RESPONSE_HEADER: Schema<ResponseHeader> = schema('PeerResponseHeade
   ['message', 'string'],
 ])
 
-/** Returns the version of a message on a link of `linkVersion`. */
-export const versionOn = ({ min, max }: VersionRange, linkVersion: number): number =>
-  Math.max(min, Math.min(max, linkVersion))
+/** Returns the version of a message on a channel of `channelVersion`. */
+export const versionOn = ({ min, max }: VersionRange, channelVersion: number): number =>
+  Math.max(min, Math.min(max, channelVersion))
 
 /** Encodes a message into bytes that the caller owns. */
-export function encoded<T>(message: Schema<T>, value: Input<T>, linkVersion = 0): Uint8Array {
+export function encoded<T>(message: Schema<T>, value: Input<T>, channelVersion = 0): Uint8Array {
   const writer = new Writer()
-  encode(message, versionOn(message, linkVersion), value, writer)
+  encode(message, versionOn(message, channelVersion), value, writer)
   return writer.bytes()
 }

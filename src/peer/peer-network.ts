@@ -1,5 +1,6 @@
-// Implements Peers over the Network port. It redials links, opens one link for calls per peer and
-// channel on demand, and probes a peer whose link was reset to learn whether its process is gone.
+// Implements Peers over the Network port. It redials channels, opens one channel for calls per peer
+// and kind on demand, and probes a peer whose channel was reset to learn whether its process is
+// gone.
 import { assert } from '../base/assert.ts'
 import { KafkaError, OperatingError } from '../base/errors.ts'
 import { backoffMs } from '../flow/backoff.ts'
@@ -11,12 +12,12 @@ import { Caller } from './caller.ts'
 import type { CallOptions, MethodHandler, Outcomes, PeerMethod } from './calls.ts'
 import { CALL_MS, CallError } from './calls.ts'
 import type { DialFailure, PeerNetworkOptions } from './link-set.ts'
-import { LinkSet, targetText } from './link-set.ts'
+import { ChannelSet, targetText } from './link-set.ts'
 import { PeerLog } from './peer-log.ts'
-import type { Channel, OpenLink, Peers } from './peers.ts'
+import type { ChannelKind, OpenChannel, Peers } from './peers.ts'
 import type { PeerProcess } from './processes.ts'
 
-/** A link that lasted this long resets the backoff. */
+/** A channel that lasted this long resets the backoff. */
 const STABLE_MS = 1000
 /** A peer that stays unreachable for this long is logged. A normal restart is shorter. */
 const UNREACHABLE_MS = 5000
@@ -28,7 +29,7 @@ export class PeerNetwork implements Peers {
   readonly selfId: number
   readonly #options: PeerNetworkOptions
   readonly #log: PeerLog
-  readonly #links: LinkSet
+  readonly #channels: ChannelSet
   readonly #callee: Callee
   readonly #callers = new Map<string, Caller>()
   readonly #dials = new Set<Cancel>()
@@ -42,28 +43,30 @@ export class PeerNetwork implements Peers {
     this.selfId = options.selfId
     this.#options = options
     this.#log = new PeerLog(options.telemetry, options.clock)
-    this.#links = new LinkSet(options, this.#log, (peerId) => this.#onReset(peerId))
+    this.#channels = new ChannelSet(options, this.#log, (peerId) => this.#onReset(peerId))
     this.#callee = new Callee(options.selfId, this.#log)
-    this.serve('calls', (link) => this.#callee.accept(link))
-    this.serve('forward', (link) => this.#callee.accept(link))
+    this.serve('calls', (channel) => this.#callee.accept(channel))
+    this.serve('forward', (channel) => this.#callee.accept(channel))
   }
 
   /** Starts the listener and returns its bound address. It may be called again after a failure. */
   async listen(address: Address): Promise<Address> {
     assert(this.#listener === null, 'A broker has one internal listener')
     const { network } = this.#options
-    const listener = await network.listen(address, (connection) => this.#links.accept(connection))
+    const listener = await network.listen(address, (connection) =>
+      this.#channels.accept(connection),
+    )
     this.#listener = listener
     if (this.#closing !== null) await listener.close()
     return { host: listener.host, port: listener.port }
   }
 
-  serve(channel: Channel, accept: OpenLink): void {
-    assert(!this.#links.served.has(channel), 'A channel has one acceptor')
-    this.#links.served.set(channel, accept)
+  serve(kind: ChannelKind, accept: OpenChannel): void {
+    assert(!this.#channels.served.has(kind), 'A kind of channel has one acceptor')
+    this.#channels.served.set(kind, accept)
   }
 
-  dial(channel: Channel, peerId: number, open: OpenLink): Cancel {
+  dial(kind: ChannelKind, peerId: number, open: OpenChannel): Cancel {
     if (this.#closing !== null) return () => undefined
     const { clock, crypto } = this.#options
     let failures = 0
@@ -72,7 +75,7 @@ export class PeerNetwork implements Peers {
     let cancelStep: Cancel
     const attempt = (): void => {
       attemptMs = clock.monotonicMs()
-      cancelStep = this.#links.connect({ to: peerId, channel, open, ended })
+      cancelStep = this.#channels.connect({ to: peerId, kind, open, ended })
     }
     const ended = (failure: DialFailure | null): void => {
       if (!this.#dials.has(cancel)) return
@@ -164,20 +167,20 @@ export class PeerNetwork implements Peers {
 
   /** Notes a broker's registration. Its earlier processes are refused from then on. */
   registered(id: number, process: PeerProcess): void {
-    this.#links.registered(id, process)
+    this.#channels.registered(id, process)
   }
 
-  /** Closes all links, and forgets the processes that they have shown. */
+  /** Closes all channels, and forgets the processes that they have shown. */
   forgetPeers(): void {
-    this.#links.forgetPeers()
+    this.#channels.forgetPeers()
   }
 
-  /** Whether a link was reset and it is not yet known if that peer's process is gone. */
+  /** Whether a channel was reset and it is not yet known if that peer's process is gone. */
   get isProbing(): boolean {
     return this.#probes.size > 0
   }
 
-  /** Closes the listener and all links. Pending calls fail with `closed`. Idempotent. */
+  /** Closes the listener and all channels. Pending calls fail with `closed`. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -188,12 +191,12 @@ export class PeerNetwork implements Peers {
     const unbound = this.#listener?.close()
     for (const cancel of this.#dials) cancel()
     for (const caller of this.#callers.values()) caller.fail(stopping())
-    await Promise.all([unbound, this.#links.close()])
+    await Promise.all([unbound, this.#channels.close()])
   }
 
-  #callerFor(channel: Channel, to: number | Address): Caller {
+  #callerFor(kind: ChannelKind, to: number | Address): Caller {
     const target = targetText(to)
-    const key = `${channel} ${target}`
+    const key = `${kind} ${target}`
     const existing = this.#callers.get(key)
     if (existing !== undefined) return existing
     const caller = new Caller(this.#options.clock, target)
@@ -202,7 +205,7 @@ export class PeerNetwork implements Peers {
       this.#callers.delete(key)
       if (failure !== null) caller.fail(failure.error)
     }
-    this.#links.connect({ to, channel, open: (link) => caller.open(link), ended })
+    this.#channels.connect({ to, kind, open: (channel) => caller.open(channel), ended })
     return caller
   }
 
@@ -219,7 +222,7 @@ export class PeerNetwork implements Peers {
       if (this.#closing !== null) return
       const left = this.#probes.get(peerId) ?? 0
       const isVacant = failure?.cause === 'vacant'
-      // A full count means that another link was reset during this probe.
+      // A full count means that another channel was reset during this probe.
       if (!isVacant && (left === PROBES_MAX || (left > 0 && failure?.cause === 'reset'))) {
         this.#probe(peerId)
         return
@@ -227,7 +230,7 @@ export class PeerNetwork implements Peers {
       this.#probes.delete(peerId)
       if (isVacant) for (const listener of [...this.#downListeners]) listener(peerId)
     }
-    this.#links.connect({ to: peerId, channel: null, open: () => null, ended })
+    this.#channels.connect({ to: peerId, kind: null, open: () => null, ended })
   }
 }
 

@@ -56,7 +56,7 @@ const unusable: Readonly<Record<string, readonly [why: string, remedy?: string]>
   EACCES: ['this process may not write there', 'change its owner or its permissions'],
   EPERM: ['this process may not write there', 'change its owner or its permissions'],
   EROFS: ['its file system is mounted read-only', 'mount it for writing'],
-  EEXIST: ['it is a file, or a dangling link'],
+  EEXIST: ['it is a file, or a dangling symbolic link'],
   ENOTDIR: ['a part of its path is a file'],
   ENOENT: ['a parent directory is missing'],
   ELOOP: ['its symbolic links form a loop'],

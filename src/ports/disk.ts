@@ -127,8 +127,8 @@ export interface Disk {
   /** Renames a file, replacing `to` if it exists. Durable after both parents are synced. */
   rename(from: string, to: string): Promise<void>
   /**
-   * Renames a file, and returns whether it may be overwritten unnoticed: it has no other link, and
-   * this disk has no handle of it. Disks that gain nothing from reusing files omit this method.
+   * Renames a file, and returns whether it may be overwritten unnoticed: it has no other hard link,
+   * and this disk has no handle of it. Disks that gain nothing from reusing files omit this method.
    */
   renameUnshared?(from: string, to: string): Promise<boolean>
   /** Removes a file, or a directory recursively. Succeeds if the path does not exist. */

@@ -40,7 +40,7 @@ export function committedBatches(
       if (!isOfTransaction(part, at) || !isHidden(part, at)) continue
       if (at > runFrom) kept.push(part.subarray(runFrom, at))
       runFrom = end
-      if (end === part.length && index === parts.length - 1) kept.push(placeholder(part, at))
+      if (end === part.length && index === parts.length - 1) kept.push(emptyBatch(part, at))
     }
     if (runFrom < part.length) kept.push(runFrom === 0 ? part : part.subarray(runFrom))
   }
@@ -64,7 +64,7 @@ export function touchesTransaction(parts: readonly Uint8Array[]): boolean {
 }
 
 /** Builds an empty batch with the offsets of the batch at `at`. */
-function placeholder(bytes: Uint8Array, at: number): Uint8Array {
+function emptyBatch(bytes: Uint8Array, at: number): Uint8Array {
   const empty = new Uint8Array(header.HEADER_BYTES)
   putHeader(empty, {
     baseOffset: header.baseOffset(bytes, at),

@@ -32,13 +32,13 @@ const ISOLATED_MS = 2000
 /** A member that holds back the high watermark for this long is stalling. */
 const STALLED_MS = 5000
 /** A leader without a lease assumes that it was replaced if no write commits for this long. */
-const CUT_OFF_MS = 500
+const REPLACED_MS = 500
 
 const TOO_FEW: Refusal = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,
   message: 'Too few replicas are reachable; start the missing brokers',
 }
-const CUT_OFF: Refusal = {
+const ISOLATED: Refusal = {
   code: ErrorCode.NOT_LEADER_OR_FOLLOWER,
   message: 'The broker has lost contact with the cluster',
 }
@@ -215,7 +215,7 @@ export class EpochMonitor {
     if (!isEarly || !this.#isDamaged || promise.epoch !== placement.epoch) return false
     // An operator's consent to a loss applies to this epoch only.
     const isBetter = promise.isWhole && placement.acceptsLoss !== 'always' && this.#canLead(from)
-    const isFit = host.links.to(from)?.isPeerUnfit === false
+    const isFit = host.channels.to(from)?.isPeerUnfit === false
     if (isBetter && isFit && comparePositions(promise, core.log) >= 0) {
       this.#hasDeclined = true
       this.#request({ copyset: placement.copyset, leader: from })
@@ -257,7 +257,7 @@ export class EpochMonitor {
       stalling,
       damaged: this.#replica.damaged,
       isUnfit: (id) =>
-        id === host.selfId ? host.isUnfit() : host.links.to(id)?.isPeerUnfit === true,
+        id === host.selfId ? host.isUnfit() : host.channels.to(id)?.isPeerUnfit === true,
     })
   }
 
@@ -294,18 +294,18 @@ export class EpochMonitor {
     let connected = 0
     let ended = 0
     for (const id of copyset) {
-      if (id === host.selfId || host.links.to(id) !== undefined) connected++
-      else if (host.links.wasReset(id)) ended++
+      if (id === host.selfId || host.channels.to(id) !== undefined) connected++
+      else if (host.channels.wasReset(id)) ended++
     }
     const needed = this.lead.stage === 'sealing' ? Math.min(sealing.quorum, copyset.length) : write
-    // Every change of a link comes here, so an earlier connection has lasted until now.
+    // Every change of a channel comes here, so an earlier connection has lasted until now.
     if (this.#isConnected || connected >= needed) this.#connectedMs = nowMs
     this.#isConnected = connected >= needed
-    const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= CUT_OFF_MS
+    const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= REPLACED_MS
     const hasRivals = copyset.length - ended >= Math.max(write, 2)
     // With a majority left, the controller may be about to shrink the copyset.
-    const mayShrink = connected * 2 > copyset.length && nowMs - this.#connectedMs < CUT_OFF_MS
-    if (isDoubtful && hasRivals && !host.hasLease()) this.#leader.refuse(CUT_OFF)
+    const mayShrink = connected * 2 > copyset.length && nowMs - this.#connectedMs < REPLACED_MS
+    if (isDoubtful && hasRivals && !host.hasLease()) this.#leader.refuse(ISOLATED)
     else this.#leader.refuse(connected < write && !mayShrink ? TOO_FEW : null)
   }
 

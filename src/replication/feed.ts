@@ -1,6 +1,6 @@
-// Reads the local log for one stream and passes the batches to its link. A replica that has caught
-// up is served from the write cache in the turn of the append. One that lags is served from segment
-// files, one read at a time.
+// Reads the local log for one stream and passes the batches to its channel. A replica that has
+// caught up is served from the write cache in the turn of the append. One that lags is served from
+// segment files, one read at a time.
 import { OperatingError } from '../base/errors.ts'
 import { KiB, offset } from '../base/units.ts'
 import { RETRY_MS } from '../flow/retry-policies.ts'
@@ -11,7 +11,7 @@ import { isOvertakenByPurge } from './core/purge.ts'
 import { sendRecords, sendStarts } from './core/sender.ts'
 import type { Core, Frozen, Stream } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
-import type { Link, Source } from './transport/link.ts'
+import type { Channel, Source } from './transport/link.ts'
 import type { Sleeper } from './transport/pacing.ts'
 
 /** Bytes that one stream may send before the others get their turn. */
@@ -36,8 +36,8 @@ export interface FeedOrigin {
 export class Feed implements Source, Sleeper {
   readonly stream: Frozen<Stream>
   readonly #origin: FeedOrigin
-  readonly #link: Link
-  /** Whether the feed waits in the link's queue or for a read. */
+  readonly #channel: Channel
+  /** Whether the feed waits in the channel's queue or for a read. */
   #isActive = false
   #retryAtMs = 0
   /** When the stream began, or last sent records that it had to read from the disk. */
@@ -48,16 +48,16 @@ export class Feed implements Source, Sleeper {
   #sentStarts = -1
   readonly #samples: { readonly end: number; readonly atMs: number }[] = []
 
-  constructor(origin: FeedOrigin, stream: Frozen<Stream>, link: Link) {
+  constructor(origin: FeedOrigin, stream: Frozen<Stream>, channel: Channel) {
     this.#origin = origin
     this.stream = stream
-    this.#link = link
+    this.#channel = channel
     this.#movedMs = origin.host.store.clock.monotonicMs()
   }
 
   /** Whether the stream still exists. */
   get isCurrent(): boolean {
-    return this.#origin.core.state.streams.includes(this.stream) && !this.#link.isClosed
+    return this.#origin.core.state.streams.includes(this.stream) && !this.#channel.isClosed
   }
 
   /** The sum of the offsets that an append reports. Each only grows, so any change changes it. */
@@ -89,7 +89,7 @@ export class Feed implements Source, Sleeper {
   wakeNow(): void {
     if (this.#isActive) return
     this.#isActive = true
-    this.#link.enqueue(this)
+    this.#channel.enqueue(this)
   }
 
   /**
@@ -98,8 +98,8 @@ export class Feed implements Source, Sleeper {
    */
   relieve(holdsUpEpoch: boolean): void {
     const { core, log } = this.#origin
-    if (!this.#link.isBlocked || !this.isCurrent) return
-    if (holdsUpEpoch && !this.#isLearner) this.#link.overdraw(this)
+    if (!this.#channel.isBlocked || !this.isCurrent) return
+    if (holdsUpEpoch && !this.#isLearner) this.#channel.overdraw(this)
     if (sendStarts(core, this.stream) < 0) return
     if (log.logStart + log.localStart !== this.#sentStarts)
       this.#send(this.stream.end, log.active.base, NO_PARTS)
@@ -184,7 +184,7 @@ export class Feed implements Source, Sleeper {
       from < log.active.base &&
       log.segments.some(({ base, end, isCompacted }) => isCompacted && base < to && end > from)
     this.#send(to, segment?.base ?? 0, read.parts, hasHoles)
-    this.#link.whenWritten(read.release)
+    this.#channel.whenWritten(read.release)
     this.#spend(read.bytes)
     host.metrics.sentBytes.value += read.bytes
     this.wake()
@@ -198,7 +198,7 @@ export class Feed implements Source, Sleeper {
   }
 
   #spend(bytes: number): void {
-    this.#link.spend(bytes)
+    this.#channel.spend(bytes)
     if (this.#isLearner) this.#origin.host.pacing.backfilled(bytes)
   }
 

@@ -12,7 +12,7 @@ import type { Assignment } from './core/state.ts'
 import type { IncompleteReplicas } from './incomplete.ts'
 import type { ReplicationMetrics } from './metrics.ts'
 import type { RemoteBatches } from './read/remote-batches.ts'
-import type { Links } from './transport/links.ts'
+import type { Channels } from './transport/links.ts'
 import type { Pacing } from './transport/pacing.ts'
 
 /** A partition's assignment and the state that the administrator wants it to reach. */
@@ -23,7 +23,8 @@ export interface Placement extends Assignment {
   readonly wantedLeader: number
   /**
    * Whether an offset gap leaves open transactions to their coordinators. It normally stands for a
-   * power cut, which takes no transactional batch, and an abort would tear those that committed.
+   * power failure, which takes no transactional batch, and an abort would tear those that
+   * committed.
    */
   readonly keepsTransactions?: boolean
   /** A copy of another log gets no gap and no marker after a loss. It is copied again. */
@@ -58,7 +59,7 @@ export interface ReplicaHost {
   readonly tools: RecordTools
   readonly telemetry: Pick<Telemetry, 'log'>
   readonly metrics: ReplicationMetrics
-  readonly links: Links
+  readonly channels: Channels
   readonly pacing: Pacing
   readonly incomplete: Pick<IncompleteReplicas, 'has' | 'markOf' | 'add' | 'delete' | 'lowerLevel'>
   /** The partitions for which no earlier process of this broker has acknowledged anything. */

@@ -65,7 +65,7 @@ export interface Restart {
 
 /**
  * The storage that was lost since the previous process. A killed process loses its `memory`, a
- * power cut also loses the `page cache`, and an empty or older `disk` may lack anything.
+ * power failure also loses the `page cache`, and an empty or older `disk` may lack anything.
  */
 export type Damage = 'none' | 'memory' | 'page cache' | 'disk'
 

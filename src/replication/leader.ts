@@ -134,7 +134,7 @@ export class Leader implements Partition {
     return !this.#resigned && this.view.isOpen
   }
 
-  get isCutOff(): boolean {
+  get isIsolated(): boolean {
     return this.#refusal?.code === NOT_LEADER.code
   }
 
@@ -206,7 +206,7 @@ export class Leader implements Partition {
     this.#endPending?.()
   }
 
-  /** Rejects appends until it is called with null. Sends clients away if the broker is cut off. */
+  /** Rejects appends until it is called with null. Sends clients away if the broker is isolated. */
   refuse(refusal: Refusal | null): void {
     this.#refusal = refusal
     if (refusal?.code === NOT_LEADER.code) this.#commitWaiters.fail(refusal.code)

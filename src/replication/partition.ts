@@ -140,7 +140,7 @@ export interface Partition {
   /** When the current leader epoch began, in monotonic time. */
   readonly epochMs: number
   /** Whether the broker has lost contact with the cluster, and another may lead by now. */
-  readonly isCutOff: boolean
+  readonly isIsolated: boolean
   /** Whether a failover can lose acknowledged records without an offset gap. */
   readonly mayLoseRecords: boolean
   /** The partition's archive; null while its topic is not tiered. */

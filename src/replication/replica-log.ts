@@ -101,7 +101,7 @@ export class ReplicaLog implements CoreLog {
     return this.#log.heldEpoch
   }
 
-  /** DeleteRecords can cut into a batch. If a crash takes that batch, the log ends at the cut. */
+  /** DeleteRecords can end inside a batch. If a crash takes that batch, the log ends there. */
   get endsInsideBatch(): boolean {
     return this.#splitAt === this.end
   }
@@ -131,7 +131,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   /**
-   * Finds the batch that contains the local start, which `baseline` needs. DeleteRecords can cut
+   * Finds the batch that contains the local start, which `baseline` needs. DeleteRecords can end
    * into a batch, and a new replica must copy all of it. Returns null if there is nothing to find.
    */
   locateFirstBatch(reader: PartitionReader): Promise<void> | null {
@@ -318,7 +318,7 @@ export class ReplicaLog implements CoreLog {
 
   /**
    * A truncation reads its segment up to `end`, so it waits for a repair. If that repair waits for
-   * records that the truncation removes, the log is cut at the first damaged batch instead.
+   * records that the truncation removes, the log is truncated at the first damaged batch instead.
    */
   async #beforeDamage(end: number): Promise<number> {
     const log = this.#log

@@ -23,7 +23,7 @@ import type { TopicRules } from './partition.ts'
 import { PartitionView } from './read/partition-view.ts'
 import { ReplicaLog } from './replica-log.ts'
 import { isSeeded } from './repair/seed.ts'
-import type { LinkedEndpoint } from './transport/links.ts'
+import type { ConnectedEndpoint } from './transport/links.ts'
 
 const ARCHIVE_WAIT_MS = 100
 const ARCHIVE_WAITS_MAX = 20
@@ -42,7 +42,7 @@ export interface ReplicaOptions {
 }
 
 /** A local replica that leads or follows. */
-export class Replica implements LinkedEndpoint, LogListener {
+export class Replica implements ConnectedEndpoint, LogListener {
   readonly host: ReplicaHost
   readonly identity: PartitionIdentity
   readonly slot: number
@@ -92,9 +92,9 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.view = new PartitionView(host, log, this.reader, state, traffic)
     this.#replicaLog = new ReplicaLog(host, this.view, this)
     const send = (to: number, message: Message): void =>
-      host.links.to(to)?.send(this, this.#limited(message))
+      host.channels.to(to)?.send(this, this.#limited(message))
     this.core = { state, log: this.#replicaLog, send }
-    this.slot = host.links.add(this)
+    this.slot = host.channels.add(this)
     log.listener = this
     this.#setDamaged(host.selfId, host.store.damage.has(log.identity))
     this.assign(options.placement)
@@ -209,7 +209,9 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.#update()
   }
 
-  /** Ends the stream that delivered a bad batch, and asks for a new one later. The link stays. */
+  /**
+   * Ends the stream that delivered a bad batch, and asks for a new one later. The channel stays.
+   */
   #refuse(from: number, { message: reason }: FormatError): void {
     const { host, core, log } = this
     const { topicId, index: partition } = this.identity
@@ -424,7 +426,7 @@ export class Replica implements LinkedEndpoint, LogListener {
     this.#cancelRetry?.()
     this.#replicaLog.interrupt()
     this.log.listener = null
-    this.host.links.remove(this)
+    this.host.channels.remove(this)
     events.stop(this.core)
     this.#feeds = []
     this.#endEpoch()
@@ -481,10 +483,10 @@ export class Replica implements LinkedEndpoint, LogListener {
     const { streams } = this.core.state
     if (this.#feeds.length < streams.length) {
       for (const stream of streams) {
-        const link = this.host.links.to(stream.to)
-        if (stream.stage !== 'flowing' || link === undefined) continue
+        const channel = this.host.channels.to(stream.to)
+        if (stream.stage !== 'flowing' || channel === undefined) continue
         if (!this.#feeds.some((feed) => feed.stream === stream))
-          this.#feeds.push(new Feed(this, stream, link))
+          this.#feeds.push(new Feed(this, stream, channel))
       }
     }
     for (const feed of this.#feeds) {

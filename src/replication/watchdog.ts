@@ -1,6 +1,6 @@
-// Finds the replicas from which a leader gets no response although their link is open. The protocol
-// retransmits nothing, so a log that does not open, a hanging disk or a bug would stall the
-// exchange silently. The watchdog reports it and begins it again, with exponential backoff.
+// Finds the replicas from which a leader gets no response although their channel is open. The
+// protocol retransmits nothing, so a log that does not open, a hanging disk or a bug would stall
+// the exchange silently. The watchdog reports it and begins it again, with exponential backoff.
 //
 // It counts ticks and not time, so a pause of this process does not look like a stall.
 import type { PartitionIdentity } from '../log/store/log-host.ts'
@@ -65,9 +65,9 @@ export class Watchdog {
     const { live } = this.#core.state.assignment
     for (const peer of this.#waits.keys()) if (!live.includes(peer)) this.#waits.delete(peer)
     for (const peer of live) {
-      // A new link restarts the exchange by itself.
-      const isLinked = this.#host.links.to(peer) !== undefined
-      const awaited = isLinked ? awaitedFrom(this.#core, peer) : null
+      // A new channel restarts the exchange by itself.
+      const isConnected = this.#host.channels.to(peer) !== undefined
+      const awaited = isConnected ? awaitedFrom(this.#core, peer) : null
       if (awaited === null) this.#waits.delete(peer)
       else this.#wait(peer, awaited, this.#maySeed(peer) ? ticks / SEED_PATIENCE : ticks)
     }

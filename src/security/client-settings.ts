@@ -9,7 +9,7 @@ export type ClientAccess = { readonly bootstrap: readonly string[]; readonly ca:
 const quoted = (...texts: readonly string[]): string =>
   texts.map((text) => JSON.stringify(text)).join(', ')
 
-/** Returns the lines for each client. The password is a placeholder. */
+/** Returns the lines for each client. The user fills in the password. */
 export const clientSettings = (access: ClientAccess): Readonly<Record<string, string[]>> => ({
   Java: java(access),
   librdkafka: librdkafka(access),

@@ -5,20 +5,20 @@
 //   cluster.json                                      the cluster that owns the bucket
 //   history                                           see bucket/history-mark.ts
 //   meta/<sequence>-<nonce>.snap                      metadata snapshots; the newest wins
-//   moments/<sequence>-<time>-<nonce>                 see cut/moments.ts
+//   moments/<sequence>-<time>-<nonce>                 see services/restore/core/moments.ts
 //   brokers/<id>-<incarnation>                        presence marker of a broker in a cluster
 //   gone/<topicId>                                    deletion marker of a topic
 //   hints/<hash of the topic name>/<partition>        see read-hint.ts
 //   packs/                                            see services/diskless/core/pack.ts
 //   order/                                            see services/diskless/core/order.ts
 //   intake/ receipts/ rejected/                       see intake/intake-keys.ts
-//   copied/                                           see mirror/copy-objects.ts
+//   copied/                                           see secondary/copy-objects.ts
 //   doctor-<uuid>/                                    test objects of a running `tier doctor`
 //   <xx>/<topicId>/<partition>/head                   manifest head, replaced on every change
 //   <xx>/<topicId>/<partition>/page/<base>-<end>-<t0>-<t1>-<hash>
 //   <xx>/<topicId>/<partition>/seg/<base>-<epoch>-<nonce>.seg       or .enc, if encrypted
 //   <xx>/<topicId>/<partition>/past/                  see compacted/past.ts
-//   <xx>/<topicId>/aside/                             see cut/aside.ts
+//   <xx>/<topicId>/aside/                             see services/restore/core/aside.ts
 //   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //
 // Offsets are padded to 20 digits so that keys sort in offset order. kinds.ts lists the kinds.

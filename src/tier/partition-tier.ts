@@ -151,7 +151,7 @@ export class PartitionTier {
     const { listed } = this.#state.replicas
     const required = Math.min(this.log.settings.ackStores, Math.max(listed.length, 1))
     const ends = [endOf(manifest)]
-    for (const { replica } of required > 1 ? this.#state.replicas.mirrors() : []) {
+    for (const { replica } of required > 1 ? this.#state.replicas.secondaries() : []) {
       const copy = replica.archive.manifest
       ends.push(copy === null ? null : endOf(copy))
     }
@@ -164,14 +164,14 @@ export class PartitionTier {
     return this.reads.expiredTo(nowMs)
   }
 
-  /** Yields each mirror's store name and lag in segments. */
+  /** Yields each secondary store's name and lag in segments. */
   *lags(): Generator<readonly [string, number]> {
     const { manifest } = this.archive
-    for (const { replica } of this.#state.replicas.mirrors()) {
+    for (const { replica } of this.#state.replicas.secondaries()) {
       const copy = replica.archive.manifest
       // Merges and retention change the number of segments, so only offsets are comparable.
-      const mirroredEnd = copy === null ? 0 : archiveEnd(copy)
-      yield [replica.tierStore.name, manifest === null ? 0 : segmentsAfter(manifest, mirroredEnd)]
+      const copiedEnd = copy === null ? 0 : archiveEnd(copy)
+      yield [replica.tierStore.name, manifest === null ? 0 : segmentsAfter(manifest, copiedEnd)]
     }
   }
 
@@ -179,19 +179,19 @@ export class PartitionTier {
   *manifests(): Generator<{ readonly store: string; readonly manifest: Manifest }> {
     const { manifest } = this
     if (manifest !== null) yield { store: this.#state.primary.tierStore.name, manifest }
-    for (const { replica } of this.#state.replicas.mirrors()) {
+    for (const { replica } of this.#state.replicas.secondaries()) {
       const copy = replica.archive.manifest
       if (copy !== null) yield { store: replica.tierStore.name, manifest: copy }
     }
   }
 
-  /** The replicas to scrub: the primary and the mirrors whose buckets are claimed. */
+  /** The replicas to scrub: the primary and the secondary stores whose buckets are claimed. */
   get scrubbed(): readonly ScrubbedArchive[] {
     if (this.isForeign) return []
     const primary = this.#state.primary.tierStore.claimed ? [this] : []
     return [
       ...primary,
-      ...this.#state.replicas.mirrors().filter(({ replica }) => replica.tierStore.claimed),
+      ...this.#state.replicas.secondaries().filter(({ replica }) => replica.tierStore.claimed),
     ]
   }
 
@@ -217,9 +217,9 @@ export class PartitionTier {
     return this.#state.primary.collectOrphans(end < localStart ? [] : keys)
   }
 
-  /** Queues a damaged object for repair from a mirror, or from a compacted log. */
+  /** Queues a damaged object for repair from a secondary store, or from a compacted log. */
   reportDamage(key: string): void {
-    if (this.#state.replicas.mirrors().length > 0) this.#state.replicas.repair.add(key)
+    if (this.#state.replicas.secondaries().length > 0) this.#state.replicas.repair.add(key)
     else this.#state.uploader.replacer.reportDamage(key)
   }
 }

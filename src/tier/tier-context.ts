@@ -31,8 +31,8 @@ export interface TierStore {
   storeOf(topicId: string): ObjectStore
 }
 
-/** Counters for mirroring and repair. */
-export interface MirrorMetrics {
+/** Counters for copying and repair. */
+export interface SecondaryMetrics {
   readonly segments: Counter
   readonly bytes: Counter
   readonly repaired: Counter
@@ -54,21 +54,21 @@ export interface ReplicaContext {
 }
 
 /** Shared resources needed to copy between stores. */
-export interface MirrorContext extends ReplicaContext {
+export interface SecondaryContext extends ReplicaContext {
   /** Limits concurrent uploads. */
   readonly slots: Semaphore
   /** Throttles background work while producers wait. Absent outside a broker. */
   readonly pace?: Pace
   /** Buffer pool for uploads. */
   readonly memory: PartMemory
-  readonly mirrored: MirrorMetrics
+  readonly copied: SecondaryMetrics
   /** Resolves once `store` may get the topic's records from before the call. Null means at once. */
   readonly barrier?: ((store: TierStore, topicId: string) => Promise<void> | null) | undefined
   log(level: 'info' | 'warn', event: string, fields: Readonly<Record<string, unknown>>): void
 }
 
 /** All shared resources of a broker's tier. */
-export interface TierContext extends MirrorContext {
+export interface TierContext extends SecondaryContext {
   /** Buffer pool for merge inputs. Without it each read allocates. */
   readonly readMemory?: ObjectMemory
   readonly disk: Disk

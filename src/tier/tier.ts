@@ -30,7 +30,7 @@ import { ReadMemory } from './read/read-memory.ts'
 import { SharedReadMemory } from './read/shared-memory.ts'
 import type { RemoteSegments } from './remote-segments.ts'
 import { StoreMetrics } from './store/store-metrics.ts'
-import type { MirrorMetrics, TierContext, TierStore } from './tier-context.ts'
+import type { SecondaryMetrics, TierContext, TierStore } from './tier-context.ts'
 import { ClaimedStore, type NamedStore } from './tier-store.ts'
 import { FailureBackoff } from './failure-backoff.ts'
 import { PartMemory } from './upload/part-memory.ts'
@@ -181,7 +181,7 @@ export class Tier {
       generation: () => deps.generation(),
       hasPeers: () => deps.hasPeers?.() ?? false,
       barrier: deps.barrier,
-      mirrored: mirrorMetrics(telemetry),
+      copied: secondaryMetrics(telemetry),
       log: (level, event, fields) => telemetry.log(level, event, fields),
     }
     this.#uploadedSegments = telemetry.counter(
@@ -205,8 +205,8 @@ export class Tier {
     )
     telemetry.gauge(
       'stratalog_tier_mirror_lag_segments',
-      'Segments not yet copied to a mirror, by store.',
-      () => this.#mirrorLags(),
+      'Segments not yet copied to a secondary store, by store.',
+      () => this.#secondaryLags(),
     )
   }
 
@@ -428,7 +428,7 @@ export class Tier {
     return count
   }
 
-  *#mirrorLags(): Generator<readonly [{ readonly store: string }, number]> {
+  *#secondaryLags(): Generator<readonly [{ readonly store: string }, number]> {
     const lags = new Map<string, number>()
     for (const { tier } of this.#partitions()) {
       for (const [store, lag] of tier.lags()) lags.set(store, (lags.get(store) ?? 0) + lag)
@@ -446,7 +446,7 @@ const logFields = ({ tier: { owner }, tierStore }: TierTask): Record<string, unk
   store: tierStore.name,
 })
 
-function mirrorMetrics(telemetry: Telemetry): MirrorMetrics {
+function secondaryMetrics(telemetry: Telemetry): SecondaryMetrics {
   return {
     segments: telemetry.counter(
       'stratalog_tier_mirrored_segments_total',

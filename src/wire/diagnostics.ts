@@ -4,7 +4,7 @@ import type { MachineFacts } from '../ports/machine.ts'
 import type { Field } from './schema.ts'
 
 /** A test of the internal connection to another broker. */
-export interface LinkReport {
+export interface ConnectionReport {
   readonly to: number
   /** The shortest time of an empty call, or -1 if one failed. */
   readonly roundTripMs: number
@@ -23,7 +23,7 @@ export interface Diagnostics {
   readonly receivedMs: number
   readonly respondedMs: number
   readonly machine: MachineFacts | null
-  readonly links: readonly LinkReport[]
+  readonly links: readonly ConnectionReport[]
   /** The topics whose last archive attempt failed on this broker. */
   readonly unarchivableTopics: readonly string[]
   /** The topics that are archived only to the default store, inside the data directory. */

@@ -36,7 +36,7 @@ output "broker_security_group_id" {
 }
 
 output "identities" {
-  description = "IAM role name of each broker, for additional policies such as that of a mirror."
+  description = "IAM role name of each broker, for additional policies such as that of a secondary store."
   value       = { for id, role in aws_iam_role.broker : id => role.name }
 }
 

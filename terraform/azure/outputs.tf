@@ -21,7 +21,7 @@ output "machines" {
 }
 
 output "identities" {
-  description = "Principal id of each broker, for additional roles such as that of a mirror. All are equal."
+  description = "Principal id of each broker, for additional roles such as that of a secondary store. All are equal."
   value       = { for id in keys(local.brokers) : id => azurerm_user_assigned_identity.store.principal_id }
 }
 

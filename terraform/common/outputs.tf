@@ -21,7 +21,7 @@ output "store_url" {
 }
 
 output "mirrors" {
-  description = "The brokers' further stores, from the variable or from the setting store.mirrors."
+  description = "The brokers' secondary stores, from the variable or from the setting store.mirrors."
   value       = length(var.cluster.mirrors) > 0 ? var.cluster.mirrors : { for pair in local.mirrors_in_settings : pair[0] => pair[1] }
 }
 

@@ -57,6 +57,6 @@ resource "google_compute_router_nat" "nat" {
   nat_ip_allocate_option             = "AUTO_ONLY"
   source_subnetwork_ip_ranges_to_nat = "ALL_SUBNETWORKS_ALL_IP_RANGES"
 
-  # The default of 64 would limit the connections to a mirror.
+  # The default of 64 would limit the connections to a secondary store.
   min_ports_per_vm = 1024
 }

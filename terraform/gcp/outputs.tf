@@ -21,7 +21,7 @@ output "machines" {
 }
 
 output "identities" {
-  description = "IAM member of each broker, for additional roles such as that of a mirror."
+  description = "IAM member of each broker, for additional roles such as that of a secondary store."
   value       = { for id, account in google_service_account.broker : id => account.member }
 }
 

@@ -48,7 +48,7 @@ resource "cloudflare_zero_trust_tunnel_cloudflared_config" "brokers" {
   }
 }
 
-# By default a token expires after a year, which would cut the Worker off.
+# By default a token expires after a year, which would lock the Worker out.
 resource "cloudflare_zero_trust_access_service_token" "gateway" {
   count      = local.tunnel_count
   account_id = var.account_id

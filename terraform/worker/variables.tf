@@ -108,29 +108,29 @@ variable "r2_bucket" {
 }
 
 variable "mirrors" {
-  description = "URLs of the brokers' further stores by name: the cluster's output mirrors."
+  description = "URLs of the brokers' secondary stores by name: the cluster's output mirrors."
   type        = map(string)
   default     = {}
   nullable    = false
 
   validation {
     condition     = alltrue([for name in keys(var.mirrors) : can(regex("^[a-z0-9][a-z0-9_-]{0,31}$", name)) && name != "main"])
-    error_message = "Name each mirror as on the brokers, with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
+    error_message = "Name each secondary store as on the brokers, with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
   }
 
   validation {
     condition     = alltrue([for url in var.mirrors : can(regex("^(s3://|gs://|az://\\w+/)[\\w.-]+([/?][^@#,]*)?$", url))])
-    error_message = "Write each mirror as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
+    error_message = "Write each secondary store as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
   }
 
   validation {
     condition     = alltrue([for url in var.mirrors : !startswith(url, "s3:") || can(regex("[?&]region=.", url))])
-    error_message = "Add ?region=REGION to each mirror on S3. The region of R2 is auto."
+    error_message = "Add ?region=REGION to each secondary store on S3. The region of R2 is auto."
   }
 
   validation {
     condition     = length(var.mirrors) == 0 || var.store_url != null || var.r2_bucket != null
-    error_message = "A gateway with mirrors also needs the brokers' main store. Set store_url or r2_bucket."
+    error_message = "A gateway with secondary stores also needs the brokers' main store. Set store_url or r2_bucket."
   }
 }
 
@@ -198,7 +198,7 @@ variable "secrets" {
       for url in var.mirrors :
       anytrue([for names in lookup(local.store_secrets, substr(url, 0, 2), [[]]) : length(setsubtract(names, keys(var.secrets))) == 0])
     ])
-    error_message = "Add the credentials of each mirror's cloud to secrets, by the names in README.md."
+    error_message = "Add the credentials of each secondary store's cloud to secrets, by the names in README.md."
   }
 
   validation {

@@ -294,7 +294,7 @@ const DISKLESS = {
     'diskless-uploads',
     'services/diskless/broker/packer',
     'const waiting = ',
-    'this.#sent.get(lane)?.sort((a, b) => +b.isStored - +a.isStored); const waiting = ',
+    'this.#sent.get(pipeline)?.sort((a, b) => +b.isStored - +a.isStored); const waiting = ',
   ),
   'placeholder-before-upload': bug(
     'diskless-uploads',

@@ -250,13 +250,13 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'cut-off-holds-consumers': bug(
     'A cut-off broker sends',
     'broker/kafka/fetch/fetch-sources',
-    'leader?.isCutOff === true',
+    'leader?.isIsolated === true',
     'false',
   ),
   'cut-off-holds-groups': bug(
     'A cut-off coordinator',
     'coordinator/runtime',
-    'this.#ports.log.isCutOff?.(index) === true',
+    'this.#ports.log.isIsolated?.(index) === true',
     'false',
   ),
   'zombie-acks': anyProcess('A replaced follower'),
@@ -425,7 +425,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'full-follower-hears-nothing': bug(
     'A lower retention frees space on a full',
     'replication/feed',
-    '!this.#link.isBlocked',
+    '!this.#channel.isBlocked',
     'true',
   ),
   'full-follower-needs-room': bug(

@@ -13,12 +13,12 @@ const SWEEPER = 'services/diskless/broker/collection/sweeper'
 /** The mutants by name. */
 export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-ignores-mark': [
-    edit('tier/bucket/history-mark', 'link.token === token && sequence <= link.sequence', 'true'),
+    edit('tier/bucket/history-mark', 'entry.token === token && sequence <= entry.sequence', 'true'),
   ],
   'history-without-challenge': [
     edit('broker/history/history', 'const mayRun = !', 'const mayRun = false && !'),
   ],
-  'history-trusts-sequences': [edit('tier/bucket/history-mark', 'link.token === token &&', '')],
+  'history-trusts-sequences': [edit('tier/bucket/history-mark', 'entry.token === token &&', '')],
   'history-writes-while-ahead': [
     edit('broker/partitions/topic-rules', 'if (rules.readOnly ||', 'if (true ||'),
   ],

@@ -3,7 +3,7 @@ import { Prng } from '../../src/base/prng.ts'
 import type { PeerNetworkOptions } from '../../src/peer/link-set.ts'
 import { PeerNetwork } from '../../src/peer/peer-network.ts'
 import type { PeerMethod } from '../../src/peer/calls.ts'
-import type { CloseCause, OpenLink, PeerLink } from '../../src/peer/peers.ts'
+import type { CloseCause, OpenChannel, PeerChannel } from '../../src/peer/peers.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { Address } from '../../src/ports/network.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
@@ -48,10 +48,10 @@ export interface Node {
 
 /** Records the events of the links that `open` is given. */
 export class Recorder {
-  readonly links: PeerLink[] = []
+  readonly links: PeerChannel[] = []
   readonly frames: Uint8Array[] = []
   readonly closes: CloseCause[] = []
-  readonly open: OpenLink = (link) => {
+  readonly open: OpenChannel = (link) => {
     this.links.push(link)
     return {
       onFrame: (frame) => void this.frames.push(new Uint8Array(frame)),

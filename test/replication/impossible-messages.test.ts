@@ -1,8 +1,8 @@
-// A peer's message is input. An impossible one closes the link or is ignored, and never reaches an
+// A peer's message is input. An impossible one closes the channel or is ignored, and never reaches an
 // assertion, which would halt the broker.
 import { expect, test, vi } from 'vitest'
 import type { Message } from '../../src/replication/core/messages.ts'
-import { Link } from '../../src/replication/transport/link.ts'
+import { Channel } from '../../src/replication/transport/link.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 
 type Forgery = readonly [kind: Message['kind'], fields: object]
@@ -22,10 +22,10 @@ test.each<Forgery>([
   SimCluster.run({}, async (cluster) => {
     const topic = await cluster.client.createTopic('orders', { replicas: [[1, 2, 3]] })
     await cluster.client.produce(topic, ['a'])
-    const send = Reflect.get(Link.prototype, 'send')
+    const send = Reflect.get(Channel.prototype, 'send')
     let forged = 0
-    const spy = vi.spyOn(Link.prototype, 'send').mockImplementation(function (
-      this: Link,
+    const spy = vi.spyOn(Channel.prototype, 'send').mockImplementation(function (
+      this: Channel,
       endpoint,
       message,
     ) {

@@ -9,7 +9,7 @@ import type { Leader } from '../../src/replication/leader.ts'
 import type { TopicRules } from '../../src/replication/partition.ts'
 import { replicationMetrics } from '../../src/replication/metrics.ts'
 import { Replica } from '../../src/replication/replica.ts'
-import { Links } from '../../src/replication/transport/links.ts'
+import { Channels } from '../../src/replication/transport/links.ts'
 import { Pacing } from '../../src/replication/transport/pacing.ts'
 import { tools } from '../record/support.ts'
 
@@ -60,7 +60,7 @@ export function soleLeader(
     tools,
     telemetry,
     metrics: replicationMetrics(telemetry),
-    links: new Links({ store, isUnfit: () => false }),
+    channels: new Channels({ store, isUnfit: () => false }),
     pacing: new Pacing(store.clock, () => Infinity),
     incomplete: new IncompleteReplicas(store.disk),
     fresh: { has: () => false },

@@ -236,7 +236,7 @@ async function openTier(
     generation: () => 0,
     hasPeers: () => replica !== undefined,
     log: () => undefined,
-    mirrored: uncounted(),
+    copied: uncounted(),
   }
   const { topicId, index } = partition(0)
   const owner = { topicId, partition: index, topicName: 'orders', epoch: leaderEpoch(epoch) }

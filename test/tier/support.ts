@@ -12,7 +12,7 @@ import type { SegmentEntry } from '../../src/tier/manifest/entry.ts'
 import { emptyManifest, type Manifest } from '../../src/tier/manifest/manifest.ts'
 import type { ObjectMemory } from '../../src/ports/object-store.ts'
 import { ReadMemory } from '../../src/tier/read/read-memory.ts'
-import type { MirrorMetrics } from '../../src/tier/tier-context.ts'
+import type { SecondaryMetrics } from '../../src/tier/tier-context.ts'
 import { crypto as real } from '../log/batches.ts'
 import { simCrypto } from '../sim/crypto.ts'
 
@@ -100,7 +100,7 @@ export class SpoiledMemory implements ObjectMemory {
 }
 
 /** Throwaway counters. */
-export const uncounted = (): MirrorMetrics => ({
+export const uncounted = (): SecondaryMetrics => ({
   segments: { value: 0 },
   bytes: { value: 0 },
   repaired: { value: 0 },

@@ -11,7 +11,7 @@ import { Ago, Code, Empty, LinkButton, Loaded, Notice, Page, SearchField } from 
 import { PAGE_SIZE, Stat, Stats, Table, Toolbar, type Column } from '../ui/index.ts'
 import { formatBytes, formatDollars, formatNumber, formatTime, plural } from '../ui/index.ts'
 import { sumOf, topicsOf, type PartitionRow, type TopicRow } from './inventory.ts'
-import { MirrorState, Scanned, type ViewProps } from './parts.tsx'
+import { SecondaryState, Scanned, type ViewProps } from './parts.tsx'
 import { useScan, type Scan } from './scan.ts'
 import { alterLine } from './snippets.ts'
 
@@ -139,9 +139,9 @@ function sharedColumns<T extends TopicRow | PartitionRow>(
   const whole = totalsOf(partitions)
   const mirrors: Column<T> = {
     id: 'mirrors',
-    label: 'Mirrors',
+    label: 'Secondary stores',
     optional: true,
-    cell: (row) => <MirrorState rows={rowsOf(row)} />,
+    cell: (row) => <SecondaryState rows={rowsOf(row)} />,
   }
   return [
     { ...figure('records', 'Records', (row: T) => row.records), optional: true },

@@ -13,18 +13,18 @@ export interface Listing {
   readonly isComplete: boolean
 }
 
-/** How far a mirror is behind a partition's primary. */
-export interface MirrorLag {
+/** How far a secondary store is behind a partition's primary. */
+export interface SecondaryLag {
   readonly store: string
   readonly offsets: number
-  /** The difference between their newest timestamps. Null if the mirror has no records. */
+  /** The difference between their newest timestamps. Null if the secondary store has no records. */
   readonly ms: number | null
 }
 
-/** The best copy of a partition. It is a mirror only if no listed store is the primary. */
+/** The best copy of a partition. It is a secondary store only if no listed store is the primary. */
 export interface PartitionRow extends ArchivedPartition {
   readonly store: string
-  readonly lags: readonly MirrorLag[]
+  readonly lags: readonly SecondaryLag[]
   /** US dollars a month, for all copies. */
   readonly dollars: number
 }
@@ -52,7 +52,7 @@ export function partitionsOf(listings: readonly Listing[]): PartitionRow[] {
     const { own: best, store } = copies.reduce((a, b) =>
       (Number(a.own.isMirror) - Number(b.own.isMirror) || b.own.end - a.own.end) > 0 ? b : a,
     )
-    const lags = listings.flatMap(({ store: { name }, isComplete }): MirrorLag[] => {
+    const lags = listings.flatMap(({ store: { name }, isComplete }): SecondaryLag[] => {
       const copy = copies.find((one) => one.store.name === name)?.own
       // A store that a topic no longer lists keeps its copy for a while.
       const isWanted = best.stores.length > 0 ? best.stores.includes(name) : copy !== undefined

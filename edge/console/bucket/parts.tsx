@@ -54,15 +54,17 @@ export function Scanned(props: {
   )
 }
 
-/** Says whether the mirrors of some partitions have caught up. Null if they have none. */
-export function MirrorState(props: { readonly rows: readonly PartitionRow[] }): JSX.Element | null {
+/** Says whether the secondary stores of some partitions have caught up. Null if they have none. */
+export function SecondaryState(props: {
+  readonly rows: readonly PartitionRow[]
+}): JSX.Element | null {
   const { rows } = props
   const lags = rows.flatMap((row) => row.lags)
   const behind = sumOf(lags, ({ offsets }) => offsets)
   if (rows.some(({ isMirror }) => isMirror)) {
     return (
       <Badge tone="warn" dot title="No store that answers has the primary">
-        Only a mirror
+        Only a secondary store
       </Badge>
     )
   }

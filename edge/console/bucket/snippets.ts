@@ -14,7 +14,7 @@ export const shellLine = (command: string, ...words: readonly string[]): string 
 export const alterLine = (topic: string, setting: string): string =>
   shellLine('stratalog', 'topic', 'alter', topic, '--config', setting)
 
-/** The variable, or in SQL the placeholder, for an API key or a token. */
+/** The variable, or in SQL the text to replace, for an API key or a token. */
 export const TOKEN = 'STRATALOG_TOKEN'
 
 /** The engines that have lines. */

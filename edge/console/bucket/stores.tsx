@@ -1,11 +1,11 @@
-// The gateway's stores, and how far each mirror is behind.
+// The gateway's stores, and how far each secondary store is behind.
 import type { JSX } from 'preact'
 import type { StoreInfo } from '../../inventory/types.ts'
 import { href } from '../app/router.ts'
 import { Ago, Badge, Card, Code, Empty, Facts, Grid, Notice, Section } from '../ui/index.ts'
 import { Table, cut, formatBytes, formatDuration, formatNumber, plural } from '../ui/index.ts'
 import type { Column } from '../ui/index.ts'
-import { sumOf, type MirrorLag, type PartitionRow } from './inventory.ts'
+import { sumOf, type SecondaryLag, type PartitionRow } from './inventory.ts'
 import { Scanned, type ViewProps } from './parts.tsx'
 import type { Scan } from './scan.ts'
 import { alterLine } from './snippets.ts'
@@ -19,7 +19,7 @@ const KINDS: Readonly<Record<StoreInfo['kind'], string>> = {
   memory: 'Memory, lost when the broker stops',
 }
 
-interface Behind extends MirrorLag {
+interface Behind extends SecondaryLag {
   readonly row: PartitionRow
 }
 
@@ -32,7 +32,12 @@ const COLUMNS: readonly Column<Behind>[] = [
     sort: ({ row }) => row.topic,
   },
   { id: 'partition', label: 'Partition', numeric: true, cell: ({ row }) => row.partition },
-  { id: 'mirror', label: 'Mirror', cell: ({ store }) => store, sort: ({ store }) => store },
+  {
+    id: 'mirror',
+    label: 'Secondary store',
+    cell: ({ store }) => store,
+    sort: ({ store }) => store,
+  },
   { id: 'primary', label: 'Primary', optional: true, cell: ({ row }) => row.store },
   {
     id: 'offsets',
@@ -51,7 +56,7 @@ const COLUMNS: readonly Column<Behind>[] = [
   },
 ]
 
-/** The view of stores and mirrors. */
+/** The view of the primary and secondary stores. */
 export function StoresView({ stores, scan }: ViewProps): JSX.Element {
   const lags = scan.partitions.flatMap((row) => row.lags.map((lag) => ({ ...lag, row })))
   const mirrored = scan.partitions.filter((row) => row.lags.length > 0).length
@@ -64,15 +69,15 @@ export function StoresView({ stores, scan }: ViewProps): JSX.Element {
         ))}
       </Grid>
       <Section
-        title="Mirror lag"
-        description="A mirror has the same objects as a partition's primary. Reads fail over to it."
+        title="Lag of secondary stores"
+        description="A secondary store has the same objects as the primary. Reads fail over to it."
       >
         {stores.length === 1 ? (
-          <NoMirrors title="There is no mirror" />
+          <NoSecondaries title="There is no secondary store" />
         ) : (
           <Scanned scan={scan}>
             <Table
-              label="Partitions whose mirror is behind"
+              label="Partitions whose secondary store is behind"
               columns={COLUMNS}
               rows={lags.filter(({ offsets }) => offsets > 0)}
               sort="-offsets"
@@ -82,10 +87,11 @@ export function StoresView({ stores, scan }: ViewProps): JSX.Element {
                 !isWhole ? (
                   <Empty icon="clock" title="The lag is unknown until every store is read" />
                 ) : lags.length === 0 ? (
-                  <NoMirrors title="No archived topic has a mirror" />
+                  <NoSecondaries title="No archived topic has a secondary store" />
                 ) : (
-                  <Empty icon="good" title="Every mirror is in sync">
-                    The mirrors of {plural(mirrored, 'partition')} end where their primaries do.
+                  <Empty icon="good" title="Every secondary store is in sync">
+                    The secondary stores of {plural(mirrored, 'partition')} end where their
+                    primaries do.
                   </Empty>
                 )
               }
@@ -120,7 +126,7 @@ function StoreCard({ store, scan }: { readonly store: StoreInfo; readonly scan: 
           ['URL', url && <code>{url}</code>],
           ['Size', own && formatBytes(sumOf(own, (row) => row.objectBytes))],
           ['Primary of', count(false)],
-          ['Mirror of', scan.listings.length > 1 ? count(true) : null],
+          ['Secondary for', scan.listings.length > 1 ? count(true) : null],
           ['Last snapshot', error === null ? snapshotMs ? <Ago ms={snapshotMs} /> : 'None' : null],
         ]}
       />
@@ -128,7 +134,7 @@ function StoreCard({ store, scan }: { readonly store: StoreInfo; readonly scan: 
   )
 }
 
-function NoMirrors({ title }: { readonly title: string }): JSX.Element {
+function NoSecondaries({ title }: { readonly title: string }): JSX.Element {
   return (
     <Empty icon="bucket" title={title}>
       <p>

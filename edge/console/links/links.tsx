@@ -60,7 +60,7 @@ export function LinksArea({ path: [name] }: AreaProps): JSX.Element {
   return (
     <Page
       title="Links"
-      description="A link mirrors another cluster, so that this one can take over."
+      description="A link copies another cluster, so that this one can take over."
     >
       <Loaded resource={list}>
         {(data) => (
@@ -97,7 +97,7 @@ function LinkView({
     </Button>
   )
   const saved = (cutover?.topics ?? []).flatMap((topic) =>
-    topic.savedTo === null ? [] : `${topic.savedTo} keeps the records cut from ${topic.name}`,
+    topic.savedTo === null ? [] : `${topic.savedTo} keeps the records removed from ${topic.name}`,
   )
   const notes = [...link.notes, ...(cutover?.warnings ?? []), ...saved]
   const { lagRecords, lagSeconds } = cutover?.cutMs ? cutover : link

@@ -66,7 +66,7 @@ export function Audit(): JSX.Element {
   const [opened] = useNumberParam('entry')
   const query = { search: useDebounced(text), principal, outcome, before }
   const resource = useLoad(queryText(query), (signal) => search(query, signal), { keep: true })
-  /** The pages that led here. A shared link has none, and goes back to the newest page. */
+  /** The pages that led here. A shared URL has none, and goes back to the newest page. */
   const trail = useRef<(number | null)[]>([])
   const older = (next: number): void => {
     if (resource.isLoading) return
@@ -92,7 +92,7 @@ export function Audit(): JSX.Element {
   )
   const page = ({ entries, next }: AuditPage): JSX.Element => {
     const entry = entries.find(({ offset }) => offset === opened)
-    // The link fixes the page, or new entries would push the opened one off it.
+    // The URL fixes the page, or new entries would push the opened one off it.
     const top = before ?? (entries[0]?.offset ?? 0) + 1
     const empty = (
       <Empty icon="search" title="No entries match">

@@ -59,7 +59,7 @@ export function Copy(props: {
   )
 }
 
-/** Preformatted text with a copy button. Long text is cut on the screen, but copied whole. */
+/** Preformatted text with a copy button. Long text is truncated on the screen, but copied whole. */
 export function Code(props: {
   readonly text: string
   /** What the text is, for the copy button: "command" gives "Copy command". */

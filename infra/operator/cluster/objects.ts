@@ -115,7 +115,7 @@ export async function listObjects({ kube }: Context, cluster: Stratalog): Promis
   return new Map(objects.map((object) => [idOf(object), object]))
 }
 
-/** Throws for a change that would cut the brokers off from their data. */
+/** Throws for a change that would separate the brokers from their data. */
 export function checkContinuity(live: Live, cluster: Stratalog): void {
   const { template, volumeClaimTemplates = [] } = setOf(live, cluster)?.spec ?? {}
   if (template === undefined) return

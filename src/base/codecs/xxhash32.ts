@@ -39,8 +39,8 @@ export function xxhash32(bytes: Uint8Array, at: number, end: number, seed = 0): 
   return (hash ^ (hash >>> 16)) >>> 0
 }
 
-function round(lane: number, input: number): number {
-  return Math.imul(rotate((lane + Math.imul(input, P2)) | 0, 13), P1)
+function round(accumulator: number, input: number): number {
+  return Math.imul(rotate((accumulator + Math.imul(input, P2)) | 0, 13), P1)
 }
 
 function rotate(value: number, by: number): number {

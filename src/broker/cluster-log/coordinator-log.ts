@@ -77,7 +77,7 @@ export function coordinatorLog(
       if ('commit' in from) return producers.checkMarker(from, from.transactionVersion)
       return producers.check({ ...from, ...OWN_BATCH }, false).code
     },
-    isCutOff: (index) => partitions.byName(name)?.leaders[index]?.isCutOff === true,
+    isIsolated: (index) => partitions.byName(name)?.leaders[index]?.isIsolated === true,
     async confirm(index, epoch) {
       const leader = await leaderIn(index, epoch).catch(() => null)
       // A read waits for slow replicas as long as a write does.
@@ -94,7 +94,7 @@ export function coordinatorLog(
         throw new OperatingError('corrupt', `Cannot open the log of ${name}-${index}`)
       }
       // Until the epoch opens, the log may lack committed records.
-      if (typeof leader === 'number' || !leader.isOpen || leader.isCutOff) throw notLeading(index)
+      if (typeof leader === 'number' || !leader.isOpen || leader.isIsolated) throw notLeading(index)
       const { logStart, highWatermark: end, logEnd } = leader.offsets
       // A timed-out append may still commit. A load would miss a record that a later one sees.
       if (end < logEnd) {

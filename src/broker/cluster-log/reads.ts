@@ -28,7 +28,7 @@ import { wholeBatches } from '../../record/whole-batches.ts'
 
 /** A read fails after waiting this long for memory. */
 const MEMORY_WAIT_MS = 1_000
-/** In a cluster, a long poll checks this often that the broker is not cut off. */
+/** In a cluster, a long poll checks this often that the broker is not isolated. */
 const LEASE_CHECK_MS = 2_000
 /** A follower that lags for longer leaves a read to the leader. */
 const FOLLOWER_WAIT_MS = 500

@@ -63,7 +63,7 @@ export interface Operation<T> {
 
 /** Dependencies of Router. */
 export interface RouterDeps {
-  readonly member: Pick<ClusterMember, 'peers' | 'image' | 'isCutOffFor'>
+  readonly member: Pick<ClusterMember, 'peers' | 'image' | 'isIsolatedFor'>
   readonly clock: Clock
   readonly waits: Waits
   /** Counts the calls to other brokers. */
@@ -139,7 +139,7 @@ export class Router {
     const nowMs = this.#deps.clock.monotonicMs()
     const isKnown = nowMs < (this.#outages.get(key) ?? -Infinity)
     // A broker without a quorum learns of no new leader.
-    if (!hasWaited && !isKnown) return this.#deps.member.isCutOffFor(FAILOVER_MS)
+    if (!hasWaited && !isKnown) return this.#deps.member.isIsolatedFor(FAILOVER_MS)
     if (!isKnown && this.#outages.size >= OUTAGES_MAX) this.#outages.clear()
     this.#outages.set(key, nowMs + OUTAGE_MS)
     return true

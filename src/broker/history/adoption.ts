@@ -203,9 +203,11 @@ async function compare(
   const head = await tier.archive.refresh()
   const primary = tier.primaryStore
   if (!ahead.includes(primary.name) && !tier.isForeign) {
-    const mirror = log.settings.stores.find((name) => ahead.includes(name))
-    if (mirror === undefined) return UNAFFECTED
-    return conflict(`has another history in its mirror ${mirror}: give that an empty bucket`)
+    const secondary = log.settings.stores.find((name) => ahead.includes(name))
+    if (secondary === undefined) return UNAFFECTED
+    return conflict(
+      `has another history in its secondary store ${secondary}: give that an empty bucket`,
+    )
   }
   let store = primary.storeOf(head.topicId)
   if ((await store.head(goneKey(head.topicId))) !== null) return conflict(DELETED)

@@ -28,7 +28,7 @@ import {
   isRecorded,
   withSuccessor,
 } from '../../tier/bucket/history-mark.ts'
-import type { Link, Mark } from '../../tier/bucket/history-mark.ts'
+import type { ChainEntry, Mark } from '../../tier/bucket/history-mark.ts'
 import { newestSnapshot } from '../../tier/bucket/snapshot.ts'
 import { COPIED_ALL_KEY, HISTORY_KEY } from '../../tier/keys.ts'
 import type { ClaimedStore } from '../../tier/tier-store.ts'
@@ -77,7 +77,7 @@ export class History {
   readonly #bucket: ClaimedStore
   readonly #fresh: FreshImage
   /** The marks that a copy of the disks may know too. */
-  readonly #inherited: readonly Link[]
+  readonly #inherited: readonly ChainEntry[]
   /** The metadata on the disk of a single broker, until it is admitted. */
   #stored: ClusterImage | null
   /** It is drawn at the first renewal. */
@@ -95,7 +95,7 @@ export class History {
     this.#deps = deps
     this.#bucket = bucket
     this.#fresh = new FreshImage(deps.member, deps.clock)
-    this.#inherited = metadata.allLinksIn(deps.member.image())
+    this.#inherited = metadata.allEntriesIn(deps.member.image())
     this.#stored = hasPeers(deps.member) ? null : deps.member.image()
     this.#loop = new Loop(deps, {
       name: 'renew the history mark',
@@ -108,7 +108,7 @@ export class History {
   get wasClaimed(): boolean {
     if (this.#isAdmitted) return true
     const { member, hadLife } = this.#deps
-    const ids = metadata.allLinksIn(member.image()).flatMap(({ store }) => store ?? [])
+    const ids = metadata.allEntriesIn(member.image()).flatMap(({ store }) => store ?? [])
     // Earlier releases have not recorded which stores they claimed.
     const isUpgrading = hasPeers(member) && !hasLevel(member.image(), HISTORY_LEVEL)
     return ids.includes(this.#storeId) || (hadLife && (isUpgrading || ids.length === 0))
@@ -164,9 +164,9 @@ export class History {
   /** A partition notices that the copy lacks its packs only when it reads them. */
   async #warnOfOldCopy({ chain, sequence }: Mark): Promise<void> {
     const { member, telemetry } = this.#deps
-    const links = metadata.linksIn(member.image().property(metadata.chainProperty(chain)))
-    const isOld = links.some(
-      (link) => link.sequence > sequence && isRecorded(this.#inherited, link),
+    const entries = metadata.entriesIn(member.image().property(metadata.chainProperty(chain)))
+    const isOld = entries.some(
+      (entry) => entry.sequence > sequence && isRecorded(this.#inherited, entry),
     )
     if (!isOld || (await this.#bucket.store.head(COPIED_ALL_KEY)) === null) return
     telemetry.log('warn', 'the bucket may be an outdated copy', {
@@ -242,9 +242,9 @@ export class History {
       const chain = found.mark?.chain ?? token
       let sequence = 0
       await updateProperty(member, metadata.chainProperty(chain), (value) => {
-        const links = withSuccessor(metadata.linksIn(value), found.mark, token)
-        sequence = links.at(-1)?.sequence ?? 0
-        return JSON.stringify(links.with(-1, { sequence, token, store: this.#storeId }))
+        const entries = withSuccessor(metadata.entriesIn(value), found.mark, token)
+        sequence = entries.at(-1)?.sequence ?? 0
+        return JSON.stringify(entries.with(-1, { sequence, token, store: this.#storeId }))
       })
       const mark = { life, chain, token, sequence, isChallenged: false, isFinal: false }
       this.#reserved = { mark, version: found.version }
@@ -297,7 +297,7 @@ export class History {
   #isAhead({ mark, isLater = false }: Found): boolean {
     if (mark === null) return isLater
     const value = this.#deps.member.image().property(metadata.chainProperty(mark.chain))
-    return !isRecorded(metadata.linksIn(value), mark)
+    return !isRecorded(metadata.entriesIn(value), mark)
   }
 
   #aheadError(): OperatingError {

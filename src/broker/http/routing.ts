@@ -35,7 +35,7 @@ export function brokerList(view: ClusterView): BrokerList {
 export interface RoutedRequest {
   readonly view: ClusterView
   readonly route: string
-  /** This broker's main store and mirrors. */
+  /** This broker's main store and secondary stores. */
   readonly stores: readonly Pick<ClaimedStore, 'name' | 'claimed' | 'mark'>[] | undefined
   /** Returns the error response of a secured broker for a gateway that it does not trust. */
   refusal(): Promise<Response | null> | undefined

@@ -1,4 +1,4 @@
-// Sends clients away from a broker that is cut off from its peers. Its metadata is frozen, and a
+// Sends clients away from a broker that is isolated from its peers. Its metadata is frozen, and a
 // client keeps asking any broker that responds. The broker therefore names no leader for the
 // partitions in which it may have a successor. It then closes the connection, so that the client
 // asks another broker.
@@ -12,9 +12,9 @@ import type { Failovers } from './failovers.ts'
 /** An election is shorter. */
 const STRANDED_MS = 3000
 
-/** The parts of a broker that know whether it is cut off. */
+/** The parts of a broker that know whether it is isolated. */
 export interface IsolationDeps {
-  readonly member: Pick<ClusterMember, 'hasLease' | 'isCutOffFor' | 'voters' | 'image' | 'peers'>
+  readonly member: Pick<ClusterMember, 'hasLease' | 'isIsolatedFor' | 'voters' | 'image' | 'peers'>
   readonly partitions: Pick<Partitions, 'get'>
   readonly failovers: Pick<Failovers, 'isDead'>
 }
@@ -34,13 +34,13 @@ export function isolationOf({ member, partitions, failovers }: IsolationDeps): I
   const rivals = voters.filter(
     (id) => id !== member.peers.selfId && member.image().isLive(id) && !failovers.isDead(id),
   )
-  const isStranded = 2 * rivals.length > voters.length && member.isCutOffFor(STRANDED_MS)
+  const isStranded = 2 * rivals.length > voters.length && member.isIsolatedFor(STRANDED_MS)
   let hasDisowned = false
   return {
     disowns(topicId, index) {
-      const isCutOff = partitions.get(topicId, index)?.isCutOff === true
-      hasDisowned ||= isCutOff
-      return isCutOff
+      const isIsolated = partitions.get(topicId, index)?.isIsolated === true
+      hasDisowned ||= isIsolated
+      return isIsolated
     },
     dismiss(connection, routes) {
       if (hasDisowned || (routes && isStranded))

@@ -10,7 +10,7 @@ export class ProducerIds {
   #end = 0
   #refill: Promise<void> | null = null
 
-  /** `allocate` asks the controller for a block. A link may have mirrored the ids below `floor`. */
+  /** `allocate` asks the controller for a block. A link may have copied the ids below `floor`. */
   constructor(allocate: () => Promise<ProducerIdBlock>, floor: () => number = () => 0) {
     this.#floor = floor
     this.#allocate = allocate

@@ -37,7 +37,7 @@ export class ListenerView {
   readonly image: ClusterImage
   /** The listener's name. Undefined if this broker has not registered it. */
   readonly listener: string | undefined
-  /** Set while this broker is cut off. It selects the partitions whose leader is in doubt. */
+  /** Set while this broker is isolated. It selects the partitions whose leader is in doubt. */
   readonly disowns: Isolation['disowns'] | undefined
   readonly #brokers = new Map<number, BrokerView>()
 

@@ -117,9 +117,9 @@ export class Partitions {
    */
   start(): void {
     this.#isRunning = true
-    this.#replication.links.start(this.#deps.member.peers)
+    this.#replication.channels.start(this.#deps.member.peers)
     this.#replication.repairer.start(this.#deps.member.peers)
-    this.#linkBrokers()
+    this.#connectBrokers()
     if (!this.image().isAlone || this.#deps.incomplete.size > 0) {
       for (const { id: topicId, partitions } of this.image().allTopics()) {
         for (const index of partitions.keys()) this.#refresh({ topicId, index })
@@ -457,7 +457,7 @@ export class Partitions {
     for (const id of this.policies.changedBy(delta)) this.#configure(id)
     this.#applyPartitions(delta)
     if (delta.brokers.length === 0 && sameBucketless(delta.before, delta.image)) return
-    this.#linkBrokers()
+    this.#connectBrokers()
     const { replicas } = this.#replication
     for (const replica of replicas) {
       if (replicas.size > SLICE_REPLICAS) this.#backlog.add(replica)
@@ -501,8 +501,8 @@ export class Partitions {
     for (const replica of followers) this.#backlog.add(replica)
   }
 
-  #linkBrokers(): void {
-    this.#replication.links.setBrokers(
+  #connectBrokers(): void {
+    this.#replication.channels.setBrokers(
       this.image()
         .brokers()
         .map(({ id }) => id),

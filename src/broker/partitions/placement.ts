@@ -30,7 +30,7 @@ export function placementOf(
   const settled = unsettled ?? partition
   const isAvailable = quorum.write + quorum.seal <= copyset.length
   const isUnclean = partition.acceptsLoss || values.allowsUncleanElection || isAvailable
-  // Weaker levels lose records in an ordinary power cut. With fsync, disks must have been
+  // Weaker levels lose records in an ordinary power failure. With fsync, disks must have been
   // destroyed.
   const ordinaryLoss = values.ackAfter === 'fsync' ? 'never' : 'all-responded'
   return {

@@ -1,4 +1,4 @@
-// Provides the broker's services to its replicas: links to the other brokers, requests to the
+// Provides the broker's services to its replicas: channels to the other brokers, requests to the
 // controller and the archive. It also ticks the replicas and hands leadership over at shutdown.
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { LeaderEpoch } from '../../base/units.ts'
@@ -20,7 +20,7 @@ import { replicationMetrics, type ReplicationMetrics } from '../../replication/m
 import type { RemoteBatches } from '../../replication/read/remote-batches.ts'
 import { Repairer } from '../../replication/repair/repairer.ts'
 import type { Replica } from '../../replication/replica.ts'
-import { Links } from '../../replication/transport/links.ts'
+import { Channels } from '../../replication/transport/links.ts'
 import { Pacing } from '../../replication/transport/pacing.ts'
 import type { ArchiveCopy } from '../../tier/compacted/archive-copy.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'
@@ -74,7 +74,7 @@ export class Replication implements ReplicaHost {
   readonly incomplete: IncompleteReplicas
   readonly fresh: ReplicaHost['fresh']
   readonly metrics: ReplicationMetrics
-  readonly links: Links
+  readonly channels: Channels
   readonly pacing: Pacing
   readonly requests: EpochRequests
   readonly repairer: Repairer
@@ -107,7 +107,7 @@ export class Replication implements ReplicaHost {
     this.incomplete = deps.incomplete
     this.fresh = deps.fresh
     this.metrics = replicationMetrics(telemetry)
-    this.links = new Links({ store, isUnfit: () => this.isUnfit() })
+    this.channels = new Channels({ store, isUnfit: () => this.isUnfit() })
     this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)
     this.requests = epochRequests({ clock: store.clock, telemetry }, member)
     this.repairer = new Repairer(this, find)
@@ -178,7 +178,7 @@ export class Replication implements ReplicaHost {
     }
     this.#tickReplicas(nowMs, isUrgent)
     this.#publish(nowMs)
-    this.links.grant()
+    this.channels.grant()
     this.#health.tick(nowMs, this.store.full)
     this.repairer.tick(nowMs)
     if (!this.store.full) this.incomplete.retry()
@@ -216,7 +216,7 @@ export class Replication implements ReplicaHost {
     const { clock } = this.store
     const deadlineMs = clock.monotonicMs() + HAND_OVER_MS
     this.#isLeaving = true
-    this.links.grant()
+    this.channels.grant()
     for (const replica of this.replicas) {
       replica.activate()
       replica.monitor?.plan(clock.monotonicMs())
@@ -229,7 +229,7 @@ export class Replication implements ReplicaHost {
 
   async close(): Promise<void> {
     this.repairer.close(this.replicas)
-    this.links.close()
+    this.channels.close()
     for (const replica of this.replicas) replica.close(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.replicas.clear()
     this.pacing.close()

@@ -43,7 +43,9 @@ export async function rewindLog(
   deps.telemetry.log('info', 'a replica was rewound', { ...fields, from, to: log.nextOffset })
 }
 
-/** Throws `corrupt` if void records may have cancelled others, or the segment cannot be cut. */
+/**
+ * Throws `corrupt` if void records may have cancelled others, or the segment cannot be truncated.
+ */
 async function truncate(log: PartitionLog, at: Offset): Promise<void> {
   const isRewritten =
     log.purgeOffset.cleanedTo > at ||

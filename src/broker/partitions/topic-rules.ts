@@ -56,7 +56,8 @@ export function logSettings(values: TopicSettings, settings: Settings): LogSetti
   const maxCompactionLagMs = isUnbounded
     ? Math.max(ARCHIVED_LAG_MS, minCompactionLagMs)
     : values.maxCompactionLagMs
-  // A topic's own lag or retention is a deadline for its values. A restore never cuts the registry.
+  // A topic's own lag or retention is a deadline for its values. A restore never truncates the
+  // registry.
   const keepsPast = isCompacting && isUnbounded && !values.isDeleting && !values.isRegistry
   return {
     ackAfter: values.ackAfter,

@@ -8,7 +8,7 @@ import { failureOf, type Calls, type PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { MachineFacts } from '../../ports/machine.ts'
-import { BULK_BYTES, type Diagnostics, type LinkReport } from '../../wire/diagnostics.ts'
+import { BULK_BYTES, type Diagnostics, type ConnectionReport } from '../../wire/diagnostics.ts'
 
 /** A finished run also answers the requests of this period. */
 const REUSE_MS = 1000
@@ -69,10 +69,13 @@ function locallyArchivedTopics({ settings, image }: DiagnosticsDeps): string[] {
 async function runTests(deps: DiagnosticsDeps): Promise<Pick<Diagnostics, 'machine' | 'links'>> {
   const machine = (await deps.inspectMachine?.()) ?? null
   const others = [...deps.image().state.brokers.keys()].filter((id) => id !== deps.peers.selfId)
-  return { machine, links: await Promise.all(others.map((id) => testLink(deps, id))) }
+  return { machine, links: await Promise.all(others.map((id) => testConnection(deps, id))) }
 }
 
-async function testLink({ clock, peers }: DiagnosticsDeps, to: number): Promise<LinkReport> {
+async function testConnection(
+  { clock, peers }: DiagnosticsDeps,
+  to: number,
+): Promise<ConnectionReport> {
   const ping = async (payload: Uint8Array): Promise<number> => {
     const startMs = clock.monotonicMs()
     try {

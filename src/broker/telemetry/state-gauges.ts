@@ -66,7 +66,7 @@ function registerLabelled(telemetry: Telemetry, sources: GaugeSources): void {
   const { partitions, groups, seriesMax } = sources
   const truncated = telemetry.counter(
     'stratalog_telemetry_gauge_truncations_total',
-    'Gauges that a scrape cut off at metrics.series.max.',
+    'Gauges that a scrape truncated at metrics.series.max.',
   )
   const gauge = (name: string, help: string, read: () => Series): void =>
     telemetry.gauge(name, help, function* () {

@@ -2,7 +2,7 @@
 // written within two seconds, because restores and gateways cannot use segments without the topic's
 // name. Offsets change constantly and wait for the regular interval. Only the controller writes. It
 // collects the groups from all coordinators. Each store has its own writer, because snapshots carry
-// revocations, which a hung mirror must not delay.
+// revocations, which a hung secondary store must not delay.
 //
 //   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
 //                                                           └──failed──▶ backoff ──▶ writing

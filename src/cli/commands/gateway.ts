@@ -35,7 +35,12 @@ export function gatewayCommand(io: Io, services: NonNullable<Services['gateway']
     .option('--http <host:port>', 'HTTP listen address', '127.0.0.1:8080')
     .option('--metrics <host:port>', 'serve /metrics and /healthz there, without authentication')
     .option('--store <url>', 'object store for archive reads and for writes without a broker')
-    .option('--mirror <name=url>', 'extra store, as given to the brokers; repeatable', collect, [])
+    .option(
+      '--mirror <name=url>',
+      'secondary store, as given to the brokers; repeatable',
+      collect,
+      [],
+    )
     .option('--brokers <urls>', 'HTTP addresses of brokers, such as http://broker-1:8080,…')
     .option('--no-discovery', 'use only --brokers, not the addresses that the brokers advertise')
     .addOption(

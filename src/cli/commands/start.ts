@@ -41,7 +41,7 @@ export function startCommand(io: Io, startBroker: NonNullable<Services['startBro
     .option('--cluster-id <id>', 'refuse to join any other cluster')
     .option('--rack <name>', 'failure domain of this machine')
     .option('--store <url>', 'object store for tiered topics (default: in the data directory)')
-    .option('--mirror <name=url>', 'extra store for tier.stores; repeatable', collect, [])
+    .option('--mirror <name=url>', 'secondary store for tier.stores; repeatable', collect, [])
     .option('--set <key=value>', 'override a setting; repeatable', collect, [])
     .option('--config <file>', "settings file: YAML or Kafka's server.properties")
     .option('--internal <host:port>', 'address for other brokers (default: Kafka port + 100)')

@@ -6,7 +6,7 @@ import type { CertificateFacts } from '../../ports/machine.ts'
 import { judgeLinks } from '../../services/links/commands/doctor.ts'
 import type { LinkStatus } from '../../services/links/ports/links.ts'
 import { STRATALOG_FEATURE } from '../../wire/cluster-admin.ts'
-import { BULK_BYTES, type Diagnostics, type LinkReport } from '../../wire/diagnostics.ts'
+import { BULK_BYTES, type Diagnostics, type ConnectionReport } from '../../wire/diagnostics.ts'
 import { judgeData } from './data-checks.ts'
 import { bytesText, durationText, namesText, verdictsOf, type Finding } from './finding.ts'
 import { judgeCertificates, judgeMachine, NTP_ADVICE } from './machine-checks.ts'
@@ -41,8 +41,8 @@ export interface ClusterFacts {
   readonly nowMs: number
 }
 
-/** A link test with the broker that ran it. */
-export interface Link extends LinkReport {
+/** The test of a connection, with the broker that ran it. */
+export interface Connection extends ConnectionReport {
   readonly from: number
 }
 
@@ -50,7 +50,9 @@ export interface Link extends LinkReport {
 export function judgeCluster(facts: ClusterFacts): Finding[] {
   const { survey, brokers } = facts
   const examined = brokers.filter((broker) => broker.state === 'examined')
-  const links = examined.flatMap(({ id, links }) => links.map((link) => ({ ...link, from: id })))
+  const links = examined.flatMap(({ id, links }) =>
+    links.map((connection) => ({ ...connection, from: id })),
+  )
   const verdict = judge(survey)
   const machines = examined.flatMap(({ id, machine, respondedMs }) =>
     (machine === null ? [] : judgeMachine(machine, respondedMs)).map((one) => ({
@@ -87,10 +89,10 @@ function withFullDisks(machines: readonly Finding[], { problems }: Verdict): Fin
   return findings
 }
 
-const isReached = (id: number, links: readonly Link[]): boolean =>
+const isReached = (id: number, links: readonly Connection[]): boolean =>
   links.some(({ to, roundTripMs }) => to === id && roundTripMs >= 0)
 
-function judgeBrokers({ survey, brokers }: ClusterFacts, links: readonly Link[]): Finding[] {
+function judgeBrokers({ survey, brokers }: ClusterFacts, links: readonly Connection[]): Finding[] {
   const problems = survey.image.brokers().flatMap(({ id }) => {
     const { fail } = verdictsOf('brokers', id)
     const asked = brokers.find((broker) => broker.id === id)
@@ -105,7 +107,7 @@ function judgeBrokers({ survey, brokers }: ClusterFacts, links: readonly Link[])
     if (!isReached(id, links)) {
       const reason = links.find(({ to }) => to === id)?.error ?? error ?? 'it is fenced'
       return fail(
-        `is down or cut off: ${reason}`,
+        `is down or isolated: ${reason}`,
         'Start it, or read its log. If its disk is lost, start it with the same id and --join.',
       )
     }
@@ -146,7 +148,7 @@ function judgeQuorum({ survey: { quorum }, problems }: Verdict): Finding {
 }
 
 /** Judges the connections between running brokers, in each direction. */
-export function judgeNetwork(links: readonly Link[]): Finding[] {
+export function judgeNetwork(links: readonly Connection[]): Finding[] {
   const bulk = bytesText(BULK_BYTES)
   const problems = links.flatMap(({ from, to, roundTripMs, bulkMs, error }) => {
     const { warn, fail } = verdictsOf('network', from)
@@ -164,7 +166,7 @@ export function judgeNetwork(links: readonly Link[]): Finding[] {
     }
     if (bulkMs > BULK_MS_MAX + SLOW_START_ROUND_TRIPS * roundTripMs) {
       const text = `needs ${durationText(bulkMs)} to send ${bulk} to broker ${to}`
-      return warn(text, 'Check for a saturated link or packet loss.')
+      return warn(text, 'Check for a saturated network or packet loss.')
     }
     if (roundTripMs <= ROUND_TRIP_MS_MAX) return []
     return warn(
@@ -175,7 +177,9 @@ export function judgeNetwork(links: readonly Link[]): Finding[] {
   if (problems.length > 0 || links.length === 0) return problems
   const slowest = durationText(Math.max(...links.map(({ roundTripMs }) => roundTripMs)))
   return [
-    verdictsOf('network').ok(`${links.length} links; the slowest round trip takes ${slowest}`),
+    verdictsOf('network').ok(
+      `${links.length} connections; the slowest round trip takes ${slowest}`,
+    ),
   ]
 }
 

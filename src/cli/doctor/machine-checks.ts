@@ -92,7 +92,10 @@ function judgeFileSystem(volume: VolumeFacts): Finding {
   if (REMOTE.test(type)) return warn(`${text}, whose locks and syncs may be unreliable`, move)
   const option = mountOptions.find((one) => NO_FLUSH.test(one))
   if (option === undefined) return ok(text)
-  return warn(`${text} with ${option}, so a power cut can lose synced data`, 'Remount without it.')
+  return warn(
+    `${text} with ${option}, so a power failure can lose synced data`,
+    'Remount without it.',
+  )
 }
 
 function writeAdvice(code: string): string {

@@ -49,15 +49,15 @@ async function measureSequential(
 ): Promise<Pick<Limits, 'direct' | 'writeMibPerS' | 'readMibPerS'>> {
   const file = await disk.open('sequential', { mode: 'create', direct: true })
   const { direct } = file
-  const piece = (lane: number): Uint8Array =>
-    memory.subarray(lane * PIECE_BYTES, (lane + 1) * PIECE_BYTES)
+  const piece = (worker: number): Uint8Array =>
+    memory.subarray(worker * PIECE_BYTES, (worker + 1) * PIECE_BYTES)
   const writeMs = await timed(async () => {
-    await inLanes(mib, (index, lane) => file.writeBehind(index * PIECE_BYTES, piece(lane)))
+    await inWorkers(mib, (index, worker) => file.writeBehind(index * PIECE_BYTES, piece(worker)))
     await file.sync()
   })
   const readMs = await timed(() =>
-    inLanes(mib, async (index, lane) => {
-      await file.read(index * PIECE_BYTES, piece(lane))
+    inWorkers(mib, async (index, worker) => {
+      await file.read(index * PIECE_BYTES, piece(worker))
     }),
   )
   await file.close()
@@ -89,16 +89,16 @@ async function measureSyncs(
   return { syncP50Us: percentile(0.5), syncP99Us: percentile(0.99) }
 }
 
-/** Runs `work` for `[0, count)` in `CONCURRENCY` lanes. Each lane is sequential. */
-async function inLanes(
+/** Runs `work` for `[0, count)` in `CONCURRENCY` workers. Each worker is sequential. */
+async function inWorkers(
   count: number,
-  work: (index: number, lane: number) => Promise<void>,
+  work: (index: number, worker: number) => Promise<void>,
 ): Promise<void> {
   let next = 0
-  const run = async (lane: number): Promise<void> => {
-    while (next < count) await work(next++, lane)
+  const run = async (worker: number): Promise<void> => {
+    while (next < count) await work(next++, worker)
   }
-  await Promise.all(Array.from({ length: CONCURRENCY }, (_, lane) => run(lane)))
+  await Promise.all(Array.from({ length: CONCURRENCY }, (_, worker) => run(worker)))
 }
 
 function mibPerS(bytes: number, work: (round: number) => void): number {

@@ -1,6 +1,6 @@
 // Decodes standard input for `produce --lines`. Mode `bytes` keeps lines unchanged, including a
 // trailing CR. Mode `text` accepts UTF-8, or UTF-16 with a byte order mark (BOM), and strips the
-// CR. The default mode rejects UTF-16, because splitting at byte 0x0A would cut its characters.
+// CR. The default mode rejects UTF-16, because splitting at byte 0x0A would break its characters.
 import { concatBytes } from '../../base/bytes.ts'
 import { UsageError } from '../../base/errors.ts'
 import { bomLength, findInvalidUtf8 } from '../../base/text.ts'

@@ -7,7 +7,7 @@
 // A restore begins a history on one broker. The metadata then lists what has to grow back.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import type { Link } from '../../tier/bucket/history-mark.ts'
+import type { ChainEntry } from '../../tier/bucket/history-mark.ts'
 import type { Decision } from '../decision.ts'
 import { PROPERTY_OWNER, type ClusterImage, type ConfigMap } from '../image.ts'
 import { valueRecord } from '../json-values.ts'
@@ -32,13 +32,13 @@ export const AHEAD_ADVICE: string =
 export const chainProperty = (chain: string): string => CHAIN + chain
 
 /** Decodes the value of a `chainProperty`. */
-export const linksIn = (value?: string | null): readonly Link[] =>
-  JSON.parse(value ?? '[]') as Link[]
+export const entriesIn = (value?: string | null): readonly ChainEntry[] =>
+  JSON.parse(value ?? '[]') as ChainEntry[]
 
-/** The links of all chains. */
-export const allLinksIn = (image: ClusterImage): Link[] =>
+/** The entries of all chains. */
+export const allEntriesIn = (image: ClusterImage): ChainEntry[] =>
   [...image.brokerConfigs(PROPERTY_OWNER)].flatMap(([name, value]) =>
-    name.startsWith(CHAIN) ? linksIn(value) : [],
+    name.startsWith(CHAIN) ? entriesIn(value) : [],
   )
 
 /** The name of the property that exists while a store is ahead of the cluster. */

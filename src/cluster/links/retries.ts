@@ -30,8 +30,8 @@ export function writeGeneration(image: ClusterImage, topic: string): number {
   return (role?.generation ?? 0) + Number(isCopy(role))
 }
 
-/** Whether a reversal may have cut this cluster's write of that generation. */
-export function mayBeCut(
+/** Whether a reversal may have truncated this cluster's write of that generation. */
+export function mayBeTruncated(
   image: ClusterImage,
   write: { readonly topic: string; readonly partition: number; readonly generation: number },
 ): boolean {

@@ -178,8 +178,8 @@ export class ClusterMember {
   }
 
   /** Whether this broker has been out of contact with the quorum for `ms`. */
-  isCutOffFor(ms: number): boolean {
-    return !this.hasLease && this.#running.quorum.isCutOffFor(ms)
+  isIsolatedFor(ms: number): boolean {
+    return !this.hasLease && this.#running.quorum.isIsolatedFor(ms)
   }
 
   /** The committed metadata that this broker has applied. */

@@ -1,5 +1,5 @@
 // Exposes a broker that returns with a snapshot of its disk. To the broker itself, a snapshot of a
-// running disk looks like a power cut. So every broker keeps raising a counter on its disk and
+// running disk looks like a power failure. So every broker keeps raising a counter on its disk and
 // reports each durable value to the voters. Admission rejects a disk whose counter is behind.
 import type { AddressBook } from './address-book.ts'
 import type { MemberContext } from './context.ts'

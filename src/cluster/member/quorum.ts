@@ -36,7 +36,7 @@ export class Quorum {
   readonly node: MetadataNode
   readonly driver: RaftDriver
   readonly sessions: Sessions = new Sessions()
-  /** The membership that the links match. */
+  /** The membership that the channels match. */
   #connected: Membership | null = null
   /** The latest other leader, unless it has handed over. */
   #previousLeader = -1
@@ -100,7 +100,7 @@ export class Quorum {
   }
 
   /** Whether no leader, and on a former leader no majority, has been heard for `ms`. */
-  isCutOffFor(ms: number): boolean {
+  isIsolatedFor(ms: number): boolean {
     const sinceMs = this.#context.clock.monotonicMs() - ms
     if (this.#leaderHeardMs > sinceMs) return false
     return !this.isMajority((id) => (this.#heardMs.get(id) ?? -Infinity) > sinceMs)

@@ -1,6 +1,6 @@
 // Checks that a broker's advertised address leads to it. A broker that can only dial out still
-// takes part in Raft, because its peers respond on its links. It would then be chosen as a leader
-// or a replica that nobody can connect to.
+// takes part in Raft, because its peers respond on its channels. It would then be chosen as a
+// leader or a replica that nobody can connect to.
 import { OperatingError, asError } from '../../base/errors.ts'
 import { SameIdError } from '../../peer/handshake.ts'
 import { ADDRESS_REMEDIES } from '../../peer/internal-listener.ts'

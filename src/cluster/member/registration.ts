@@ -118,7 +118,7 @@ export class Registration {
   }
 
   async #unfence(): Promise<void> {
-    // The read proves that the Raft link works in both directions and that the image is current.
+    // The read proves that the Raft channel works in both directions and that the image is current.
     await this.#forwarder.atController(() => this.#quorum.driver.read())
     if (this.#stage === 'serving') await this.#forwarder.api.setFenced(this.identity, false)
   }

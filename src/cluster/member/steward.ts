@@ -178,9 +178,9 @@ export class Steward {
     for (const { id, epoch, fenced } of node.image().state.brokers.values()) {
       if (fenced || id === options.nodeId || !sessions.hasExpired(id)) continue
       const cause = sessions.isDown(id) ? 'down' : 'silent'
-      // A leader that hears no majority is probably the one that is cut off.
-      const isCutOff = !this.#quorum.isMajority((voter) => sessions.isResponsive(voter))
-      if (cause === 'silent' && isCutOff) continue
+      // A leader that hears no majority is probably the one that is isolated.
+      const isIsolated = !this.#quorum.isMajority((voter) => sessions.isResponsive(voter))
+      if (cause === 'silent' && isIsolated) continue
       this.#run(`fence ${id}`, async () => {
         await this.#controller.setFenced({ id, epoch }, true)
         this.#fencings[cause].value += 1

@@ -7,8 +7,8 @@
 // scatter width is the wanted number of such peers. A width of 4 adds a second split of the
 // brokers, such as {1,4,7}, {2,5,8} and {3,6,9}.
 //
-// Each split shuffles the brokers with a fixed seed and cuts them into groups that span hosts and
-// racks as far as possible. The result depends only on the set of brokers, not on their order.
+// Each split shuffles the brokers with a fixed seed and divides them into groups that span hosts
+// and racks as far as possible. The result depends only on the set of brokers, not on their order.
 import { assert } from '../../base/assert.ts'
 
 /** A broker and its failure domains. */
@@ -101,7 +101,8 @@ const substitutions = <T extends Candidate>(broker: T, groups: readonly T[][]): 
 }
 
 /**
- * Cuts shuffled brokers into disjoint groups, for as long as each is spread as well as the first.
+ * Divides shuffled brokers into disjoint groups, for as long as each is spread as well as the
+ * first.
  *
  * Leftover brokers form a ring with the last group, and every `size` neighbours on it are a set.
  * {1,2,3} and a leftover 4 give {1,2,3}, {2,3,4}, {3,4,1} and {4,1,2}, so all four carry the same

@@ -9,7 +9,7 @@
 //
 // After any failure the state of the device is unknown, and all later writes fail. Recovery reads
 // each file whole, up to a size limit. The state file also names the last batch, without a sync.
-// Damage to that batch therefore looks like a torn write only after a power cut.
+// Damage to that batch therefore looks like a torn write only after a power failure.
 import { assert, must } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -150,7 +150,7 @@ export class RaftStorage {
     return { storage, recovered: { nodeId, diskId, hardState, snapshot, entries } }
   }
 
-  /** Makes one Ready durable. When it resolves, everything in it survives a power cut. */
+  /** Makes one Ready durable. When it resolves, everything in it survives a power failure. */
   async persist(write: RaftWrite): Promise<void> {
     await this.#guard(async () => {
       const { hardState, snapshot, entries } = write

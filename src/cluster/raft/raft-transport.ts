@@ -1,12 +1,12 @@
-// Carries Raft messages over peer links. A voter dials every member, so an election and the first
-// commit after it need no handshake. Other members respond on the link that the voter opened.
-// Messages are dropped while a link is down or congested, and Raft repeats them.
+// Carries Raft messages over peer channels. A voter dials every member, so an election and the
+// first commit after it need no handshake. Other members respond on the channel that the voter
+// opened. Messages are dropped while a channel is down or congested, and Raft repeats them.
 //
 // A frame is a flag byte and a piece of one message. The flag is 1 if more pieces follow.
 import { concatBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
-import type { LinkHandler, PeerLink, Peers } from '../../peer/peers.ts'
+import type { ChannelHandler, PeerChannel, Peers } from '../../peer/peers.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Message } from '../../raft/messages.ts'
 import { SNAPSHOT_BYTES_MAX } from './raft-format.ts'
@@ -21,35 +21,37 @@ const MORE = Uint8Array.of(1)
 /** Receives the events of a transport. */
 export interface TransportListener {
   onMessage(message: Message): void
-  /** Called when a link has opened. Earlier messages in either direction may be lost. */
+  /** Called when a channel has opened. Earlier messages in either direction may be lost. */
   onConnected(brokerId: number): void
 }
 
-/** The Raft links of one broker. */
+/** The Raft channels of one broker. */
 export class RaftTransport {
   readonly #peers: Peers
   readonly #listener: TransportListener
   readonly #dials = new Map<number, Cancel>()
-  readonly #outbound = new Map<number, PeerLink>()
-  readonly #inbound = new Map<number, PeerLink>()
+  readonly #outbound = new Map<number, PeerChannel>()
+  readonly #inbound = new Map<number, PeerChannel>()
 
   constructor(peers: Peers, listener: TransportListener) {
     this.#peers = peers
     this.#listener = listener
   }
 
-  /** Starts accepting links. */
+  /** Starts accepting channels. */
   start(): void {
-    this.#peers.serve('raft', (link) => this.#attach(link, this.#inbound))
+    this.#peers.serve('raft', (channel) => this.#attach(channel, this.#inbound))
   }
 
-  /** Keeps links open to exactly these brokers. */
+  /** Keeps channels open to exactly these brokers. */
   connect(brokerIds: readonly number[]): void {
     for (const id of this.#dials.keys()) if (!brokerIds.includes(id)) this.#hangUp(id)
     for (const id of brokerIds) if (!this.#dials.has(id)) this.#dial(id)
   }
 
-  /** Replaces the link to a broker that has restarted or moved, without waiting for a backoff. */
+  /**
+   * Replaces the channel to a broker that has restarted or moved, without waiting for a backoff.
+   */
   redial(brokerId: number): void {
     if (!this.#dials.has(brokerId)) return
     this.#hangUp(brokerId)
@@ -58,17 +60,17 @@ export class RaftTransport {
 
   send(message: Message): void {
     const id = brokerIdOf(message.to)
-    const link = this.#outbound.get(id) ?? this.#inbound.get(id)
-    if (link === undefined || link.queuedBytes > QUEUED_BYTES_MAX) return
+    const channel = this.#outbound.get(id) ?? this.#inbound.get(id)
+    if (channel === undefined || channel.queuedBytes > QUEUED_BYTES_MAX) return
     let rest = encodeMessage(message)
     for (; rest.length > PIECE_BYTES; rest = rest.subarray(PIECE_BYTES)) {
-      link.send([MORE, rest.subarray(0, PIECE_BYTES)])
+      channel.send([MORE, rest.subarray(0, PIECE_BYTES)])
     }
-    link.send([LAST, rest])
+    channel.send([LAST, rest])
   }
 
   #dial(id: number): void {
-    const cancel = this.#peers.dial('raft', id, (link) => this.#attach(link, this.#outbound))
+    const cancel = this.#peers.dial('raft', id, (channel) => this.#attach(channel, this.#outbound))
     this.#dials.set(id, cancel)
   }
 
@@ -78,11 +80,11 @@ export class RaftTransport {
     this.#outbound.delete(id)
   }
 
-  #attach(link: PeerLink, links: Map<number, PeerLink>): LinkHandler {
-    const route = { from: raftIdOf(link.peerId), to: raftIdOf(this.#peers.selfId) }
+  #attach(channel: PeerChannel, channels: Map<number, PeerChannel>): ChannelHandler {
+    const route = { from: raftIdOf(channel.peerId), to: raftIdOf(this.#peers.selfId) }
     const pieces: Uint8Array[] = []
-    links.set(link.peerId, link)
-    this.#listener.onConnected(link.peerId)
+    channels.set(channel.peerId, channel)
+    this.#listener.onConnected(channel.peerId)
     return {
       onFrame: (frame) => {
         const pieceView = frame.subarray(1)
@@ -95,12 +97,12 @@ export class RaftTransport {
         }
         const bytes =
           pieces.length === 0 ? pieceView : concatBytes([...pieces.splice(0), pieceView])
-        // A newer link of the same peer may have opened and closed since.
-        if (links === this.#inbound) links.set(link.peerId, link)
+        // A newer channel of the same peer may have opened and closed since.
+        if (channels === this.#inbound) channels.set(channel.peerId, channel)
         this.#listener.onMessage(decodeMessage(bytes, route))
       },
       onClose: () => {
-        if (links.get(link.peerId) === link) links.delete(link.peerId)
+        if (channels.get(channel.peerId) === channel) channels.delete(channel.peerId)
       },
     }
   }

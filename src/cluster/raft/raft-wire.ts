@@ -1,4 +1,4 @@
-// The wire format of Raft messages: a type byte and the fields of that type's schema. The link
+// The wire format of Raft messages: a type byte and the fields of that type's schema. The channel
 // identifies sender and recipient, so a peer cannot speak for another one. Decoding copies all
 // bytes, because entries and snapshots outlive their frame.
 import { must } from '../../base/assert.ts'

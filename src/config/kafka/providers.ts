@@ -38,7 +38,7 @@ interface Reference {
   readonly key: string
 }
 
-/** Removes `.` and `..` without following links, as Kafka does. */
+/** Removes `.` and `..` without following symbolic links, as Kafka does. */
 function segmentsOf(path: string): string[] {
   const segments: string[] = []
   for (const part of path.split('/')) {

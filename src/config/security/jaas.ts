@@ -13,7 +13,7 @@ export const JAAS = 'sasl.jaas.config'
 const TOKEN = /\/\/.*|\/\*[^]*?\*\/|"((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|([=;])|([^\s=;"']+)|\S/g
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', f: '\f' }
 /** Text that a script or provider should have replaced. It is public, so it is no password. */
-const PLACEHOLDER = /^(\$\{.+\}|\$\(.+\)|\{\{.+\}\})$|password-placeholder/
+const UNEXPANDED = /^(\$\{.+\}|\$\(.+\)|\{\{.+\}\})$|password-placeholder/
 
 const unescaped = (text: string): string =>
   text.replace(/\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/g, (_, octal?: string, letter: string = '') =>
@@ -42,7 +42,7 @@ const usersIn = (options: ReadonlyMap<string, string> | null): [string, string][
   )
 
 function userFault([user, password]: readonly [string, string]): string | null {
-  const isUnset = password === '' || PLACEHOLDER.test(password)
+  const isUnset = password === '' || UNEXPANDED.test(password)
   return userNameProblem(user) ?? (isUnset ? `The password of ${user} is not filled in.` : null)
 }
 

@@ -109,7 +109,7 @@ export class PurgeOffset {
       if (sealed === null || base >= value) return false
       const { purgeLimit, cleanedTo, sections } = sealed.footer
       if (purgeLimit >= 0) return purgeLimit < value
-      // A placeholder has no limit, and release 0.3.0 gave some repaired segments none.
+      // A stub has no limit, and release 0.3.0 gave some repaired segments none.
       return i < lastRewritten && sections.length > 0 && !(isCompacted && cleanedTo === base)
     })
   }

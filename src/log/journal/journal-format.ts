@@ -2,8 +2,8 @@
 //
 // A frame's checksum is seeded with a per-run random salt, the file's sequence number and the
 // frame's position. Stale frames in a recycled file and misdirected writes therefore fail
-// verification. The sequence number alone is not enough: a power cut can keep frames but lose their
-// file header, and the next run would then reuse the number.
+// verification. The sequence number alone is not enough: a power failure can keep frames but lose
+// their file header, and the next run would then reuse the number.
 //
 // Payloads are not checksummed twice. Each batch's own CRC covers all but its first 21 bytes. The
 // frame's `digest` covers those 21 bytes of every batch, which include the batch's CRC.

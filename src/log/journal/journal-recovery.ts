@@ -2,8 +2,8 @@
 // the valid frames to the caller.
 //
 // Replay stops at the first invalid frame. Acknowledged frames are lost if the tip or a later frame
-// records that position as acknowledged. Otherwise it looks like a torn write. After a power cut
-// that cannot be proved, because damage to the last synced frame looks the same.
+// records that position as acknowledged. Otherwise it looks like a torn write. After a power
+// failure that cannot be proved, because damage to the last synced frame looks the same.
 import { crc32cRange } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Crypto } from '../../ports/crypto.ts'

@@ -2,8 +2,8 @@
 // tell a damaged end from a torn write, nor notice that one of its files is missing or out of date.
 //
 // The tip is written before each acknowledgement but synced only once a second. It is therefore
-// exact after a crash of the process, and a lower bound after a power cut. Under load, it may trail
-// the unsynced appends of sole replicas by a few milliseconds. No seal depends on those.
+// exact after a crash of the process, and a lower bound after a power failure. Under load, it may
+// trail the unsynced appends of sole replicas by a few milliseconds. No seal depends on those.
 //
 //   crc u32 · magic u32 · oldest sequence i64 · its position i64 · synced i64 · written i64
 //

@@ -111,8 +111,8 @@ export interface JournalStart {
   /** Files whose appends are not all durable elsewhere, oldest first. */
   readonly inUse: readonly JournalFile[]
   /**
-   * Files to reuse, oldest first. Live files are freed in this order. Otherwise a power cut could
-   * leave a gap between two live files.
+   * Files to reuse, oldest first. Live files are freed in this order. Otherwise a power failure
+   * could leave a gap between two live files.
    */
   readonly spare: readonly JournalFile[]
   readonly nextSlot: number

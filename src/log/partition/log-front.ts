@@ -1,5 +1,5 @@
 // Moves the start offsets of a log forward and deletes the segments below them. The offsets are
-// saved first, because a power cut may restore deleted files, or leave the offsets as the only
+// saved first, because a power failure may restore deleted files, or leave the offsets as the only
 // record of the next offset.
 import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'

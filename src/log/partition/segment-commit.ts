@@ -5,14 +5,14 @@
 //   enter   Sync the journaled bytes. Save the ledger with `skipsJournal` and a new generation, so
 //           that no old frame is replayed over the bytes that follow.
 //   round   Save new epochs in the ledger. Write, sync, put a mark in the journal, acknowledge.
-//   leave   Finish the rounds, sync, and cut off the old bytes of a recycled file. Only then may a
+//   leave   Finish the rounds, sync, and remove the old bytes of a recycled file. Only then may a
 //           journal frame continue the log.
 //
 // Appends wait in the write cache while the log enters or leaves. It leaves before a truncation.
 //
 // Recovery takes bad bytes below the proven end for damage, and drops those beyond it as torn.
 // After a crash of the process, the last mark is that end. Marks are not synced, so after a power
-// cut it is the ledger's synced end, and a replica that drops bytes is unproven.
+// failure it is the ledger's synced end, and a replica that drops bytes is unproven.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, type Offset } from '../../base/units.ts'
@@ -133,7 +133,7 @@ export class SegmentCommit {
       host.ledger.update(identity, { skipsJournal: false })
       // No tick follows, and the next checkpoint may be hours away.
       host.background('save the ledger', host.ledger.save())
-      // A torn mark would leave the broker's replicas unproven after a power cut.
+      // A torn mark would leave the broker's replicas unproven after a power failure.
       if (this.#log.settings.ackAfter === 'fsync') host.journal.requestSync()
       isDurable = true
     } finally {

@@ -1,5 +1,5 @@
-// Creates the placeholder for a segment that recovery cannot open although later ones exist. Their
-// offsets prove where it ended, so the log keeps its end and its other segments. The placeholder
+// Creates the stub for a segment that recovery cannot open although later ones exist. Their
+// offsets prove where it ended, so the log keeps its end and its other segments. The stub
 // has no index and no trailer. Reads salvage what its file still has, until a repair replaces it.
 import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import { SegmentBytes } from '../cache/segment-bytes.ts'

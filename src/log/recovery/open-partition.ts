@@ -1,7 +1,7 @@
 // Recovers one partition's log from its directory. Sealed segments are opened by their footers.
 // Unsealed segments are scanned from their last checkpoint. Journal frames are replayed last.
 //
-// A torn tail is truncated. A damaged segment before the last one opens as a placeholder, which is
+// A torn tail is truncated. A damaged segment before the last one opens as a stub, which is
 // repaired later. Other damage below acknowledged data is never truncated: the open fails, names
 // the location and leaves the data unchanged. The partition's journal frames then go to a
 // quarantine file, which the next open replays before the journal.
@@ -62,7 +62,7 @@ export class PartitionOpening {
   readonly #segments: Segment[] = []
   /** Segments on disk that wait for the journal to complete the one before them, ascending. */
   #pending: Offset[] = []
-  /** The last file that was too damaged to open. The journal or a placeholder stands in for it. */
+  /** The last file that was too damaged to open. The journal or a stub stands in for it. */
   #unopened: Offset | null = null
   /** Whether the last segment's file has bytes after its valid batches. */
   #hasExcess = false
@@ -123,8 +123,9 @@ export class PartitionOpening {
       .filter((name) => /^\d{20}\.seg$/.test(name))
       .map((name) => offset(Number(name.slice(0, 20))))
     bases.sort((a, b) => a - b)
-    // A power cut may have restored deleted segments below the local start. Read each end offset
-    // from the footer, because the next file may be a stale segment that compaction replaced.
+    // A power failure may have restored deleted segments below the local start. Read each end
+    // offset from the footer, because the next file may be a stale segment that compaction
+    // replaced.
     while (bases.length > 1 && must(bases[1], 'A second base') <= this.#starts.local) {
       const first = must(bases[0], 'A first base')
       if (((await this.#opener.endOf(first)) ?? 0) > this.#starts.local) break
@@ -233,7 +234,7 @@ export class PartitionOpening {
   }
 
   /**
-   * Covers the gap before the segment at `to` with a placeholder, and opens the segments after it.
+   * Covers the gap before the segment at `to` with a stub, and opens the segments after it.
    * Returns false if there is no gap, or if a crash may have caused it.
    */
   async #bridge(to: Offset | undefined): Promise<boolean> {
@@ -283,7 +284,7 @@ export class PartitionOpening {
   }
 
   /**
-   * Deletes a segment that compaction replaced and a power cut restored. This is the only legal
+   * Deletes a segment that compaction replaced and a power failure restored. This is the only legal
    * case of a sealed segment whose offsets are contained in another segment.
    */
   async #dropReplaced(replacement: Segment, base: Offset): Promise<void> {
@@ -365,7 +366,7 @@ export class PartitionOpening {
 
   /**
    * Whether the gap between the open segments and the frame's segment is below the local start.
-   * This happens when a power cut restores some deleted segments but not the later ones.
+   * This happens when a power failure restores some deleted segments but not the later ones.
    */
   #followsDeletedGap(frame: Frame): boolean {
     const previous = this.#segments.at(-1)
@@ -458,8 +459,8 @@ export class PartitionOpening {
   finish(): Promise<PartitionLog> {
     return this.#closeOnError(async () => {
       const log = await this.#toLog()
-      // Sync data that may be only in the page cache, or a power cut could leave a hole below new
-      // journal frames. Sync the directory too, since the previous process may have died before
+      // Sync data that may be only in the page cache, or a power failure could leave a hole below
+      // new journal frames. Sync the directory too, since the previous process may have died before
       // doing so. Neither is needed if the stop file has the data, as it outlasts this run.
       if (!this.#host.stopFile.covers(this.identity) || this.#hasQuarantineFile) {
         await log.persist()
@@ -493,7 +494,7 @@ export class PartitionOpening {
       throw this.#corruptionError(path, hole.from, hole.to)
     }
     if (this.#end < this.#provenEnd && this.#provenEnd > this.#entry.syncedEnd) {
-      // The broker recognizes a short log by its synced end. A power cut would void the marks.
+      // The broker recognizes a short log by its synced end. A power failure would void the marks.
       this.#host.ledger.update(this.identity, { syncedEnd: this.#provenEnd })
       await this.#host.ledger.save()
     }

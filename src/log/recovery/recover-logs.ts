@@ -104,7 +104,7 @@ export async function recoverLogs(
   })
   const begun = [...openings].filter(isBegun)
   const torn = begun.filter(([, opening]) => opening.hasTornCommit).map(([, one]) => one.identity)
-  // Without a power cut the marks are exact, so a torn commit was not acknowledged.
+  // Without a power failure the marks are exact, so a torn commit was not acknowledged.
   if (torn.length > 0 && !journal.isSameBoot) await acceptTornCommits(deps, recovery, torn)
   await forEachConcurrent(begun, OPEN_CONCURRENCY, ([key, opening]) =>
     quarantineOnDamage(opening.identity, async () => adopt(key, await opening.finish())),
@@ -119,7 +119,7 @@ export async function recoverLogs(
   return replayed.start
 }
 
-/** A power cut can keep a mark and lose the unsynced bytes that it stands for. */
+/** A power failure can keep a mark and lose the unsynced bytes that it stands for. */
 const usable = (frames: readonly ValidFrame[], run: JournalWitness): readonly ValidFrame[] =>
   run.isSameBoot ? frames : frames.filter(({ frame }) => frame.kind !== FrameKind.mark)
 

@@ -41,7 +41,7 @@ export class SpareSegment {
           await this.#remove()
           return
         }
-        // A power cut must not bring back the old name with new content.
+        // A power failure must not bring back the old name with new content.
         await disk.syncDirectory(this.#directory)
         const open = (): Promise<DiskFile> => disk.open(this.#path, { mode: 'write' })
         await openFiles.withFile(open, async (file) => {

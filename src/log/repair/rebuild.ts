@@ -144,7 +144,7 @@ const openOf = ({ parts }: Producers): string =>
 
 /**
  * Recovery assumes that a missing first segment began at the log start, which DeleteRecords may
- * have put inside a batch. The placeholder is then replaced by one with room for the whole batch.
+ * have put inside a batch. The stub is then replaced by one with room for the whole batch.
  */
 async function extendFront(
   log: PartitionLog,
@@ -226,7 +226,7 @@ class Rebuild {
         : await salvage(log, segment, this.#end)
       if (batches !== null) await this.#add({ to, batches })
       else {
-        // The file of a placeholder goes on after its valid batches.
+        // The file of a stub goes on after its valid batches.
         const rangeEnd = to === segment.end ? Infinity : range.to
         this.#damaged = { from: this.#damaged?.from ?? range.from, to: rangeEnd }
         const missing = await this.#fetch(to)

@@ -254,7 +254,7 @@ export class Segment {
     )
   }
 
-  /** Cuts the old bytes off a recycled file, as sealing does. No write may be in flight. */
+  /** Removes the old bytes of a recycled file, as sealing does. No write may be in flight. */
   trim(): Promise<void> {
     if (this.finished) return Promise.resolve()
     return (this.#trimming = this.bytes.file.trim(this.bytes.flushed))

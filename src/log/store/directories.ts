@@ -1,4 +1,4 @@
-// Creates directories durably. A power cut can lose a synced file if the entry of any ancestor
+// Creates directories durably. A power failure can lose a synced file if the entry of any ancestor
 // directory is not durable. Each level is therefore created, and its parent synced, before data in
 // it is acknowledged. Created directories are cached, so a new segment costs one directory sync.
 // Topic listings are cached too, so one listing shows which partitions have a directory.
@@ -9,7 +9,7 @@ import type { Disk } from '../../ports/disk.ts'
 export const isAbsent = (error: unknown): boolean =>
   error instanceof OperatingError && error.kind === 'absent'
 
-/** Creates directories that survive a power cut. */
+/** Creates directories that survive a power failure. */
 export class Directories {
   readonly #disk: Disk
   readonly #created = new Map<string, Promise<void>>()

@@ -12,5 +12,5 @@ const FORMS = [
   /^(\$\{.+\}|\$\(\w+\)|\$[A-Z]+_[A-Z_]+|<no value>|\{\{.+\}\})$/, // templates
 ]
 
-/** Whether a text is ciphertext or a placeholder. */
+/** Whether a text is ciphertext or an unexpanded variable. */
 export const isConcealed = (text: string): boolean => FORMS.some((form) => form.test(text.trim()))

@@ -180,7 +180,8 @@ class Translator {
     try {
       const text = await loading
       if (text === '') throw new UsageError('its value is not set, or is empty')
-      if (isConcealed(text)) throw new UsageError('its value is still encrypted, or a placeholder')
+      if (isConcealed(text))
+        throw new UsageError('its value is still encrypted, or an unexpanded variable')
       return text
     } catch (error) {
       this.#refuse(path, (error as Error).message)

@@ -10,7 +10,7 @@ const WAIT_MS = 10_000
 const RETRY_INTERVAL_MS = 10
 
 /** The file that spare descriptors keep open. */
-const PLACEHOLDER = process.platform === 'win32' ? process.execPath : '/dev/null'
+const SPARE_PATH = process.platform === 'win32' ? process.execPath : '/dev/null'
 
 const spares: number[] = []
 let sparesTarget = 0
@@ -95,7 +95,7 @@ export function closeDescriptor(fd: number, done: (error: Error | null) => void)
 
 function refill(): void {
   try {
-    while (spares.length < sparesTarget) spares.push(fs.openSync(PLACEHOLDER, 'r'))
+    while (spares.length < sparesTarget) spares.push(fs.openSync(SPARE_PATH, 'r'))
   } catch {
     // No descriptor is free. The next `closeDescriptor` tries again.
   }

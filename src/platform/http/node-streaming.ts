@@ -33,7 +33,7 @@ export function startStreaming(
   }
   outgoing.writeHead(200, [...headers].flat())
   outgoing.flushHeaders()
-  // Stop @hono/node-server from sending the placeholder Response returned below.
+  // Stop @hono/node-server from sending the dummy Response returned below.
   const end = outgoing.end.bind(outgoing)
   outgoing.writeHead = outgoing.end = () => outgoing
   let isClosed = false

@@ -131,7 +131,7 @@ const ignore = (): void => {}
 /** The minimal high-water mark makes 'drain' fire every time the write queue empties. */
 const socketOptions = { writableHighWaterMark: 1 }
 
-/** Links the `onread` callbacks to their connection, which is created after the socket. */
+/** Ties the `onread` callbacks to their connection, which is created after the socket. */
 interface Receiver {
   connection: SocketConnection | null
 }

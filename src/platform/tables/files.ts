@@ -1,6 +1,6 @@
 // Keeps the databases of the indexes in one folder. They are not synced while the broker runs, so
 // they cost the journal no disk time. SQLite's WAL makes them survive the death of the process,
-// but not a power cut.
+// but not a power failure.
 //
 // The file `owner` therefore says when they can be trusted: after a clean stop, or on the same boot
 // in the same folder, which excludes a copy of a running broker. It also names the key. In every

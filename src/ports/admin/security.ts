@@ -68,7 +68,7 @@ export interface AccessResult extends Reach {
   readonly isUnknown: boolean
 }
 
-/** The brokers that may not enforce the revocations yet: they are down or cut off. */
+/** The brokers that may not enforce the revocations yet: they are down or isolated. */
 export interface Reach {
   readonly unconfirmed: readonly number[]
 }

@@ -4,7 +4,7 @@
 //   condition that it still has the value that this owner set. A new owner raises it first, so no
 //   earlier transaction can commit afterwards, and each unknown outcome is settled.
 // - Checkpoint. Positions and times are an entry of the state. They therefore agree with it
-//   wherever a restore or a failover cuts the log. The group's other offsets show the lag.
+//   wherever a restore or a failover truncates the log. The group's other offsets show the lag.
 //   They vanish with their topic, so a condition on them stops a task whose input was made anew.
 // - Lineage. A checkpoint lists the last commit of each recent owner. A local copy is used only if
 //   its own checkpoint is in that history, which it is not after the log has gone back.

@@ -1,4 +1,5 @@
-// The entry points of the replication core: new metadata, messages, link changes and log progress.
+// The entry points of the replication core: new metadata, messages, channel changes and log
+// progress.
 //
 // A replica acts only on messages of the epoch in its own metadata, so applying the metadata is its
 // promise. Nothing is buffered for a later epoch. Instead, leader and follower both speak first
@@ -138,12 +139,12 @@ export function refuse({ state }: Core): void {
   state.inbound = null
 }
 
-/** A link to replica `peer` has opened. */
+/** A channel to replica `peer` has opened. */
 export function connect(core: Core, peer: number): void {
   if (peer === core.state.assignment.leader) restart(core)
 }
 
-/** The link to replica `peer` has closed. Messages in flight may be lost. */
+/** The channel to replica `peer` has closed. Messages in flight may be lost. */
 export function disconnect(core: Core, peer: number): void {
   const { state } = core
   const { lead } = state

@@ -1,5 +1,5 @@
 // The messages that the replicas of one partition exchange. Every message carries the leader epoch
-// in the sender's metadata. A link delivers messages in order or closes.
+// in the sender's metadata. A channel delivers messages in order or closes.
 // docs/internals/replication.md describes the protocol.
 //
 // A replica acts only on messages of the epoch in its own metadata. It responds to older ones with

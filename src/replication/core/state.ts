@@ -138,7 +138,7 @@ export interface CoreLog extends Position {
 export interface Core {
   readonly state: ReplicaState
   readonly log: CoreLog
-  /** Sends a message, or drops it if there is no link. */
+  /** Sends a message, or drops it if there is no channel. */
   send(to: number, message: Message): void
 }
 

@@ -128,7 +128,7 @@ class Comparison {
     const { peers, pace, signal } = this.#options
     const { host } = this.#replica
     if (id === host.selfId) return digestOf(this.#replica, request, pace)
-    if (this.#unreachable.has(id) || host.links.to(id) === undefined) return NO_DIGEST
+    if (this.#unreachable.has(id) || host.channels.to(id) === undefined) return NO_DIGEST
     try {
       return await peers.call(DIGEST_RANGE, id, request, { timeoutMs: CALL_MS, signal })
     } catch (error) {

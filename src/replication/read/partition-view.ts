@@ -58,7 +58,7 @@ export class PartitionView {
   #seenHighWatermark = -1
   #seenEpoch = -1
   #wasServing = false
-  /** A read has found only empty batches in `[from, to)`. A new epoch may have cut them. */
+  /** A read has found only empty batches in `[from, to)`. A new epoch may have truncated them. */
   #gap = NO_GAP
 
   constructor(
@@ -184,7 +184,7 @@ export class PartitionView {
     const { maxBytes, atLeastOne, isolation } = limits
     const end = this.#visibleEnd(isolation)
     if (from < this.log.localStart) return this.#readArchived(from, { ...limits, end })
-    // The log start may have cut into the batch of an open transaction.
+    // The log start may lie inside the batch of an open transaction.
     if (isolation === 1 && from >= end) return { ...failedRead(ErrorCode.NONE, from), aborted: [] }
     const purgedTo = this.log.purgeOffset.value
     const read = this.#readerAt(from).read(from, { end, maxBytes, atLeastOne })

@@ -227,7 +227,7 @@ class Sources {
     const signal = this.#signal
     try {
       if (id === host.selfId) return await readCopy(this.#replica, request, signal)
-      if (host.links.to(id) === undefined) return NO_COPY
+      if (host.channels.to(id) === undefined) return NO_COPY
       return await this.#peers.call(COPY_BATCHES, id, request, { timeoutMs: CALL_MS, signal })
     } catch (error) {
       signal.throwIfAborted()

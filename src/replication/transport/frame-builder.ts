@@ -3,14 +3,14 @@
 import { assert } from '../../base/assert.ts'
 import { KiB } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
-import type { PeerLink } from '../../peer/peers.ts'
+import type { PeerChannel } from '../../peer/peers.ts'
 import { writeEntry, type Entry } from './codec.ts'
 
 const COPY_BYTES_MAX = 4 * KiB
 /** Maximum number of idle buffers to keep. */
 const SPARE_MAX = 4
 
-/** The frame that a link sends next. */
+/** The frame that a channel sends next. */
 export class FrameBuilder {
   #writer = new Writer()
   readonly #spare: Writer[] = []
@@ -42,7 +42,7 @@ export class FrameBuilder {
   }
 
   /** Sends the frame, which must not be empty, and starts the next. */
-  sendTo(link: Pick<PeerLink, 'send'>): void {
+  sendTo(channel: Pick<PeerChannel, 'send'>): void {
     const writer = this.#writer
     assert(writer.at > 0, 'A frame has an entry')
     const releases = this.#releases
@@ -58,7 +58,7 @@ export class FrameBuilder {
     this.#borrowed = []
     this.#borrowedBytes = 0
     this.#releases = []
-    link.send(frame, () => {
+    channel.send(frame, () => {
       for (const release of releases) release()
       writer.reset()
       if (this.#spare.length < SPARE_MAX) this.#spare.push(writer)

@@ -13,7 +13,7 @@ import { Reader } from '../../base/reader.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import type { LogStore } from '../../log/store/log-store.ts'
-import type { PeerLink } from '../../peer/peers.ts'
+import type { PeerChannel } from '../../peer/peers.ts'
 import type { Message } from '../core/messages.ts'
 import { readEntry } from './codec.ts'
 import { checkMessage } from './entry-check.ts'
@@ -27,11 +27,13 @@ const CREDIT_BYTES = MiB
 const OVERDRAFT_BYTES_MAX = 8 * MiB
 /** A frame is sent once it has this size, so that the peer can start to work on it. */
 const FRAME_BYTES = 256 * KiB
-/** A link with this many unsent bytes is closed. Only a peer that has stopped reading causes it. */
+/**
+ * A channel with this many unsent bytes is closed. Only a peer that has stopped reading causes it.
+ */
 const QUEUED_BYTES_MAX = 256 * MiB
 const SLOTS_MAX = 1 << 22
 
-/** A local replica as a link sees it. */
+/** A local replica as a channel sees it. */
 export interface Endpoint {
   readonly identity: PartitionIdentity
   /** A small number that no other open replica of this broker has. */
@@ -46,8 +48,8 @@ export interface Source {
   pump(): void
 }
 
-/** Dependencies of a link. */
-export interface LinkHost {
+/** Dependencies of a channel. */
+export interface ChannelHost {
   readonly store: Pick<LogStore, 'clock' | 'roomBytes' | 'pressed' | 'full' | 'onRelief'>
   /** Whether this broker should not be given leadership. */
   isUnfit(): boolean
@@ -61,11 +63,11 @@ interface Binding {
 }
 
 /** One replication connection. */
-export class Link {
+export class Channel {
   /** Whether the peer should not be given leadership. */
   isPeerUnfit = false
-  readonly #link: PeerLink
-  readonly #host: LinkHost
+  readonly #channel: PeerChannel
+  readonly #host: ChannelHost
   readonly #frame = new FrameBuilder()
   /** The partitions that this side has named, by slot. */
   readonly #named = new Map<number, PartitionIdentity>()
@@ -80,8 +82,8 @@ export class Link {
   #isScheduled = false
   #isClosed = false
 
-  constructor(link: PeerLink, host: LinkHost) {
-    this.#link = link
+  constructor(channel: PeerChannel, host: ChannelHost) {
+    this.#channel = channel
     this.#host = host
     this.grant()
   }
@@ -122,7 +124,7 @@ export class Link {
     return this.#credit <= 0 && this.isPeerUnfit
   }
 
-  /** Pumps a queued source although there is no credit, up to a limit for the whole link. */
+  /** Pumps a queued source although there is no credit, up to a limit for the whole channel. */
   overdraw(source: Source): void {
     const at = this.#credit > -OVERDRAFT_BYTES_MAX ? this.#sources.indexOf(source) : -1
     if (at >= 0) this.#sources.splice(at, 1)[0]?.pump()
@@ -143,7 +145,7 @@ export class Link {
       } else {
         checkMessage(entry)
         if (entry.kind === 'append') this.#granted -= entry.parts[0]?.length ?? 0
-        this.#endpoint(entry.slot)?.receive(this.#link.peerId, entry)
+        this.#endpoint(entry.slot)?.receive(this.#channel.peerId, entry)
       }
     }
     if (this.#owed >= CREDIT_BYTES) this.grant()
@@ -187,7 +189,7 @@ export class Link {
   close(): void {
     this.#isClosed = true
     this.#sources = []
-    this.#link.close()
+    this.#channel.close()
   }
 
   #schedule(): void {
@@ -202,12 +204,12 @@ export class Link {
     let next = 0
     while (next < sources.length && this.#credit > 0) {
       sources[next++]?.pump()
-      if (frame.bytes >= FRAME_BYTES) frame.sendTo(this.#link)
+      if (frame.bytes >= FRAME_BYTES) frame.sendTo(this.#channel)
     }
     if (next === sources.length) sources.length = 0
     else sources.splice(0, next)
     this.#isScheduled = false
-    if (frame.bytes > 0) frame.sendTo(this.#link)
-    if (this.#link.queuedBytes > QUEUED_BYTES_MAX) this.#link.close()
+    if (frame.bytes > 0) frame.sendTo(this.#channel)
+    if (this.#channel.queuedBytes > QUEUED_BYTES_MAX) this.#channel.close()
   }
 }

@@ -1,13 +1,13 @@
-// The replication links of one broker and the replicas that use them. Each pair of brokers shares
-// one link, which the broker with the lower id dials.
+// The replication channels of one broker and the replicas that use them. Each pair of brokers
+// shares one channel, which the broker with the lower id dials.
 import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { partitionDirectory } from '../../log/store/log-host.ts'
-import type { LinkHandler, PeerLink, Peers } from '../../peer/peers.ts'
+import type { ChannelHandler, PeerChannel, Peers } from '../../peer/peers.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import { Link, type Endpoint, type LinkHost } from './link.ts'
+import { Channel, type Endpoint, type ChannelHost } from './link.ts'
 
-/** A local replica that is told when links open and close. */
-export interface LinkedEndpoint extends Endpoint {
+/** A local replica that is told when channels open and close. */
+export interface ConnectedEndpoint extends Endpoint {
   connect(peer: number): void
   disconnect(peer: number): void
 }
@@ -16,32 +16,32 @@ export interface LinkedEndpoint extends Endpoint {
 const PROOF_MS = 3000
 
 /** Routes messages between local replicas and other brokers. */
-export class Links {
-  readonly #host: LinkHost
-  readonly #links = new Map<number, Link>()
+export class Channels {
+  readonly #host: ChannelHost
+  readonly #channels = new Map<number, Channel>()
   readonly #dials = new Map<number, Cancel>()
-  /** When each peer's last link was reset. Its process has probably ended. */
+  /** When each peer's last channel was reset. Its process has probably ended. */
   readonly #resetMs = new Map<number, number>()
   /** Peers whose process is known to have ended. */
   readonly #dead = new Set<number>()
-  readonly #endpoints = new Map<string, LinkedEndpoint>()
+  readonly #endpoints = new Map<string, ConnectedEndpoint>()
   readonly #freeSlots: number[] = []
   #peers: Peers | null = null
 
-  constructor(host: Omit<LinkHost, 'find'>) {
+  constructor(host: Omit<ChannelHost, 'find'>) {
     const find = (identity: PartitionIdentity): Endpoint | undefined =>
       this.#endpoints.get(partitionDirectory(identity))
     this.#host = { ...host, find }
   }
 
-  /** Starts accepting links. */
+  /** Starts accepting channels. */
   start(peers: Peers): void {
     this.#peers = peers
-    peers.serve('replication', (link) => this.#accept(link))
+    peers.serve('replication', (channel) => this.#accept(channel))
     peers.onDown((id) => this.#dead.add(id))
   }
 
-  /** Keeps links to exactly these brokers. */
+  /** Keeps channels to exactly these brokers. */
   setBrokers(ids: readonly number[]): void {
     const peers = this.#peers
     if (peers === null) return
@@ -54,17 +54,17 @@ export class Links {
       if (id <= peers.selfId || this.#dials.has(id)) continue
       this.#dials.set(
         id,
-        peers.dial('replication', id, (link) => this.#accept(link)),
+        peers.dial('replication', id, (channel) => this.#accept(channel)),
       )
     }
   }
 
-  /** The open link to a broker. */
-  to(peer: number): Link | undefined {
-    return this.#links.get(peer)
+  /** The open channel to a broker. */
+  to(peer: number): Channel | undefined {
+    return this.#channels.get(peer)
   }
 
-  /** Whether the link was reset by a death. A live peer or a proxy can reset it too. */
+  /** Whether the channel was reset by a death. A live peer or a proxy can reset it too. */
   wasReset(peer: number): boolean {
     const atMs = this.#resetMs.get(peer)
     if (atMs === undefined) return false
@@ -72,7 +72,7 @@ export class Links {
   }
 
   /** Registers a replica and returns its slot. */
-  add(endpoint: LinkedEndpoint): number {
+  add(endpoint: ConnectedEndpoint): number {
     const slot = this.#freeSlots.pop() ?? this.#endpoints.size
     this.#endpoints.set(partitionDirectory(endpoint.identity), endpoint)
     return slot
@@ -84,31 +84,31 @@ export class Links {
 
   /** Returns credit that a full disk held back, and tells peers whether this broker can lead. */
   grant(): void {
-    for (const link of this.#links.values()) link.grant()
+    for (const channel of this.#channels.values()) channel.grant()
   }
 
   close(): void {
     this.setBrokers([])
     this.#peers = null
-    for (const link of this.#links.values()) link.close()
-    this.#links.clear()
+    for (const channel of this.#channels.values()) channel.close()
+    this.#channels.clear()
   }
 
-  #accept(peerLink: PeerLink): LinkHandler {
-    const { peerId } = peerLink
-    const link = new Link(peerLink, this.#host)
+  #accept(peerChannel: PeerChannel): ChannelHandler {
+    const { peerId } = peerChannel
+    const channel = new Channel(peerChannel, this.#host)
     this.#drop(peerId)
-    if (this.#peers === null) link.close()
+    if (this.#peers === null) channel.close()
     else {
-      this.#links.set(peerId, link)
+      this.#channels.set(peerId, channel)
       this.#resetMs.delete(peerId)
       this.#dead.delete(peerId)
       for (const endpoint of this.#endpoints.values()) endpoint.connect(peerId)
     }
     return {
-      onFrame: (frame) => link.receive(frame),
+      onFrame: (frame) => channel.receive(frame),
       onClose: (cause) => {
-        if (this.#links.get(peerId) !== link) return
+        if (this.#channels.get(peerId) !== channel) return
         if (cause === 'reset') this.#resetMs.set(peerId, this.#host.store.clock.monotonicMs())
         this.#drop(peerId)
       },
@@ -116,10 +116,10 @@ export class Links {
   }
 
   #drop(peer: number): void {
-    const link = this.#links.get(peer)
-    if (link === undefined) return
-    this.#links.delete(peer)
-    link.close()
+    const channel = this.#channels.get(peer)
+    if (channel === undefined) return
+    this.#channels.delete(peer)
+    channel.close()
     for (const endpoint of this.#endpoints.values()) endpoint.disconnect(peer)
   }
 }

@@ -36,13 +36,13 @@ export const shortened = (name: string): string =>
 
 /**
  * Operators paste the command into a shell, and the client chose the name. A name that could run
- * code, read as a flag or widen the grant is therefore replaced by the placeholder.
+ * code, read as a flag or widen the grant is therefore replaced by `fallback`.
  */
-function argument(text: string, placeholder: string): string {
-  if (text === WILDCARD || text === WILDCARD_PRINCIPAL) return placeholder
-  if (text.length > NAME_LENGTH_MAX) return placeholder
+function argument(text: string, fallback: string): string {
+  if (text === WILDCARD || text === WILDCARD_PRINCIPAL) return fallback
+  if (text.length > NAME_LENGTH_MAX) return fallback
   if (/^[\w.][\w.:@/=,+-]*$/.test(text)) return text
-  return /^[\p{L}\w.][\p{L}\w.:@/=,+ -]*$/u.test(text) ? `'${text}'` : placeholder
+  return /^[\p{L}\w.][\p{L}\w.:@/=,+ -]*$/u.test(text) ? `'${text}'` : fallback
 }
 
 /** Returns the command that allows an operation. */
@@ -52,8 +52,8 @@ function grantCommand(principal: string, attempt: Attempt): string {
 
 /** Returns the command that deletes a denial. A wildcard stays, since it selects only that ACL. */
 export function deleteCommand(deny: Acl): string {
-  const exact = (text: string, placeholder: string): string =>
-    text === WILDCARD || text === WILDCARD_PRINCIPAL ? `'${text}'` : argument(text, placeholder)
+  const exact = (text: string, fallback: string): string =>
+    text === WILDCARD || text === WILDCARD_PRINCIPAL ? `'${text}'` : argument(text, fallback)
   const principal = exact(deny.principal, 'PRINCIPAL')
   const pattern = nameOf(PatternType, deny.patternType)
   const selection =

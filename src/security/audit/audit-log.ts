@@ -1,4 +1,4 @@
-// A broker's audit log. It takes statements from the queue, links them into the chain and appends
+// A broker's audit log. It takes statements from the queue, adds them to the chain and appends
 // them to the files. A failing disk never stops the broker: the queue fills, and the chain later
 // records how many events were dropped.
 import { hex } from '../../base/bytes.ts'

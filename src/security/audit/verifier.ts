@@ -110,7 +110,7 @@ export class Verifier {
     return isValid ? null : 'was edited, or has another key'
   }
 
-  /** Checks the link to the previous entry. Returns whether the entry extends the chain. */
+  /** Checks the hash of the previous entry. Returns whether the entry extends the chain. */
   #follows({ firstSeq, last, prefixes }: Chain, entry: Entry, place: string): boolean {
     const { seq } = entry
     if (seq <= last.seq) {
@@ -124,7 +124,7 @@ export class Verifier {
     if (seq > last.seq + 1)
       this.#fault(`${place}: entries ${last.seq + 1} to ${seq - 1} are missing`)
     else if (entry.prev !== last.hash)
-      this.#fault(`${place}: entry ${seq} does not link to the entry before it`)
+      this.#fault(`${place}: entry ${seq} does not follow the entry before it`)
     else if (last.keyed && !entry.keyed)
       this.#fault(`${place}: the key was removed at entry ${seq}`)
     return true

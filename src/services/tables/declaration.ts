@@ -2,7 +2,7 @@
 // it to a SQLite index on a thread (core/index/). The service loads once a topic is a table.
 //
 // A put arrives in routes/, and broker/router.ts sends it to the leader of the key's partition. A
-// lane there (broker/writers/) checks the put's conditions against the key's state
+// write queue there (broker/writers/) checks the put's conditions against the key's state
 // (core/decide.ts) and appends the record. The response waits for the commit. A get waits until
 // the index has applied all that was committed before (broker/applier.ts), and then reads it.
 import { ErrorCode } from '../../base/error-codes.ts'

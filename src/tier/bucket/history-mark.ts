@@ -17,7 +17,7 @@ import { HISTORY_KEY } from '../keys.ts'
 import { decodeEnvelope, encodeEnvelope, type EnvelopeFormat } from '../object-envelope.ts'
 
 /** A mark of a chain. The metadata keeps the last of each process. */
-export interface Link {
+export interface ChainEntry {
   readonly sequence: number
   readonly token: string
   /** Only in the metadata: the CRC-32C of the name and URL of the claimed store. */
@@ -25,7 +25,7 @@ export interface Link {
 }
 
 /** The content of the object. */
-export interface Mark extends Link {
+export interface Mark extends ChainEntry {
   readonly life: string
   readonly chain: string
   /** A new process asks whether the cluster still runs. That cluster answers with a new mark. */
@@ -36,7 +36,7 @@ export interface Mark extends Link {
 
 const FORMAT: EnvelopeFormat = { name: 'a history mark', magic: 0x53544849, version: 1 } // "STHI"
 /** A copy of the bucket from before this many processes needs an adoption. */
-const LINKS_MAX = 32
+const ENTRIES_MAX = 32
 
 /** Encodes the object. */
 export const encodeMark = (crypto: Pick<Crypto, 'crc32c'>, mark: Mark): Uint8Array =>
@@ -73,15 +73,21 @@ export async function readMark(
 }
 
 /** Whether the metadata has recorded a mark. Otherwise another history has written it. */
-export const isRecorded = (known: readonly Link[], { token, sequence }: Link): boolean =>
-  known.some((link) => link.token === token && sequence <= link.sequence)
+export const isRecorded = (
+  known: readonly ChainEntry[],
+  { token, sequence }: ChainEntry,
+): boolean => known.some((entry) => entry.token === token && sequence <= entry.sequence)
 
-/** Returns the links to record before the process `token` replaces `current`. Its own is last. */
-export function withSuccessor(known: readonly Link[], current: Link | null, token: string): Link[] {
+/** Returns the entries to record before the process `token` replaces `current`. Its own is last. */
+export function withSuccessor(
+  known: readonly ChainEntry[],
+  current: ChainEntry | null,
+  token: string,
+): ChainEntry[] {
   assert(!current || isRecorded(known, current), 'No cluster continues the chain of another')
-  const sequence = Math.max(0, ...known.map((link) => link.sequence)) + 1
-  const others = known.filter((link) => link.token !== token)
-  const isCurrent = (link: Link): number => Number(link.token === current?.token)
+  const sequence = Math.max(0, ...known.map((entry) => entry.sequence)) + 1
+  const others = known.filter((entry) => entry.token !== token)
+  const isCurrent = (entry: ChainEntry): number => Number(entry.token === current?.token)
   others.sort((a, b) => isCurrent(a) - isCurrent(b))
-  return [...others, { sequence, token }].slice(-LINKS_MAX)
+  return [...others, { sequence, token }].slice(-ENTRIES_MAX)
 }

@@ -27,7 +27,7 @@ export async function readLocalManifest(
     const path = copyPath(identity)
     return readHead(crypto, path, identity, await readFile(disk, path))
   } catch (error) {
-    // Absent, torn by a power cut, or of another version.
+    // Absent, torn by a power failure, or of another version.
     if (error instanceof OperatingError) return null
     throw error
   }

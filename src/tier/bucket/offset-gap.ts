@@ -2,7 +2,7 @@
 // records beyond the archive's end, and their offsets must never be reused.
 //
 // The gap is one empty batch, like those that compaction leaves, so Kafka clients skip it. It ends
-// at a round offset far beyond those already assigned. Its segment is archived, read, mirrored,
+// at a round offset far beyond those already assigned. Its segment is archived, read, copied,
 // verified and restored like any other.
 //
 //   archived records │ empty batch, 1 to 2 billion offsets │ new records from n · 10⁹ on

@@ -1,4 +1,4 @@
-// Cuts an archived segment short, so that a leader's log can continue it. The rest of the object
+// Truncates an archived segment, so that a leader's log can continue it. The rest of the object
 // may begin a transaction whose records that log never had, and which it cannot list as aborted.
 import { OperatingError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'

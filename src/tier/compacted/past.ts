@@ -5,7 +5,8 @@
 //   <xx>/<topicId>/<partition>/past/<restores>-<cleanedTo>/{head,page/…,seg/…}
 //
 // Only a restore reads them. They are copies, because `tier recover` must not find old segments
-// beside the current ones, where a value could outlive its tombstone. Mirrors do not get them.
+// beside the current ones, where a value could outlive its tombstone. Secondary stores do not get
+// them.
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'

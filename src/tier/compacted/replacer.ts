@@ -1,6 +1,6 @@
 // Replaces a partition's archive with the leader's compacted log. It uploads the segments that the
-// bucket lacks and swaps all entries in one head write, so readers and mirrors see the old archive
-// or the new one. rules.ts decides when.
+// bucket lacks and swaps all entries in one head write, so readers and secondary stores see the old
+// archive or the new one. rules.ts decides when.
 //
 //   roll ──▶ wait until the log is stable up to the roll ──▶ upload ──▶ keep the past ──▶ swap
 //
@@ -196,12 +196,12 @@ export class Replacer {
     const { localStart } = log
     const evicted = [...evictedOf(log, archived)]
     const last = evicted.at(-1)
-    const mustCut = last !== undefined && last.end > localStart && last.stable < last.end
-    const from = mustCut ? localStart : (last?.end ?? offset(0))
+    const mustTruncate = last !== undefined && last.end > localStart && last.stable < last.end
+    const from = mustTruncate ? localStart : (last?.end ?? offset(0))
     const segments = ready.filter(({ end }) => end > from)
     const uploaded = await this.#upload(manifest, archived, segments)
     const entries = uploaded.map((entry) => (entry.base < from ? { ...entry, base: from } : entry))
-    if (mustCut) {
+    if (mustTruncate) {
       const { crypto, store } = this.#deps
       const place = { store, identity: manifest, entry: last }
       const prefix = await objectPrefix(crypto, place, localStart)

@@ -7,8 +7,8 @@
 //   purge      a tombstone goes only after its value has been out of the archive for a while
 //
 // A leader appends only if it has every record after the archive's end, and a new one also those
-// of the transactions that are open there. A mirror shows a replacement only when it has all of it.
-// The purge waits for `delete.retention.ms`, so that a reader misses no deletion across
+// of the transactions that are open there. A secondary store shows a replacement only when it has
+// all of it. The purge waits for `delete.retention.ms`, so that a reader misses no deletion across
 // replacements. All functions are pure.
 import type { Offset } from '../../base/units.ts'
 import { GAP_OFFSETS_MIN } from '../bucket/offset-gap.ts'
@@ -62,7 +62,7 @@ export function mayAppend(log: RuledLog, manifest: Manifest): boolean {
 /**
  * The entries that a replacement keeps, because local retention has removed their records. They
  * must end at the local start or outside all transactions, so the log knows those that are open
- * there. If no entry does, the last one spans the local start, and the caller cuts it.
+ * there. If no entry does, the last one spans the local start, and the caller truncates it.
  */
 export function evictedOf(
   { logStart, localStart }: RuledLog,
@@ -127,7 +127,7 @@ export function purgeLimitOf(
   return compacted?.marks.findLast(({ atMs }) => nowMs - atMs >= retentionMs)?.cleanedTo ?? 0
 }
 
-/** Gives the marks of a mirror the times at which the values left the mirror. */
+/** Gives the marks of a secondary store the times at which the values left that store. */
 export function withOwnMarks(next: Manifest, before: Manifest, nowMs: number): Manifest {
   if (next.compacted === undefined) return next
   const marks = next.compacted.marks.map(({ cleanedTo }) => {

@@ -1,6 +1,7 @@
 // Finds the segments and packs that were encrypted after their upload. Manifests, placeholders,
-// mirrors and caches name such an object by its plaintext key, which therefore stays. The bucket
-// holds the ciphertext under that key plus `.enc`, and this layer translates between the two.
+// secondary stores and caches name such an object by its plaintext key, which therefore stays. The
+// bucket holds the ciphertext under that key plus `.enc`, and this layer translates between the
+// two.
 //
 // A conversion writes the ciphertext and then deletes the plaintext. A reader tries them in the
 // opposite order, so it always finds one. In a closed bucket it asks only for the ciphertext.

@@ -9,9 +9,10 @@
 // other damaged object reads as its ciphertext. Both fail the callers' checksums, so failover,
 // repair and quarantine treat them like damaged plaintext and keep the intact blocks.
 //
-// Uploads, mirrors and repairs see plaintext, so mirrors need the key. Manifests are encrypted too,
-// because their hashes would confirm a guessed record. A block that decrypts is authentic, so
-// readers skip its hash. closure.ts decides whether objects that were stored as plaintext count.
+// Uploads, copies and repairs see plaintext, so secondary stores need the key. Manifests are
+// encrypted too, because their hashes would confirm a guessed record. A block that decrypts is
+// authentic, so readers skip its hash. closure.ts decides whether objects that were stored as
+// plaintext count.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'

@@ -6,7 +6,7 @@
 //   · lineage { epoch uvarint · start uvarlong }… · page references… · entries…
 //   · in version 2: end · purge offset · marks { cleaned offset · time }…, all uvarlong · crc u32
 //
-// Lists start with a uvarint count. Flag bit 0 marks a mirror. Bits 1 to 15 hold the generation.
+// Lists start with a uvarint count. Flag bit 0 marks a copy. Bits 1 to 15 hold the generation.
 // Only a compacted archive has version 2, so older releases refuse it and still read the others.
 import { assert } from '../../base/assert.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'

@@ -30,8 +30,8 @@ export interface Manifest extends ArchiveIdentity {
   /** The topic's name at the last write, for messages and restore. */
   readonly topicName: string
   /**
-   * Whether this manifest belongs to a mirror. One store per partition is the primary, and new
-   * segments are added only there.
+   * Whether this manifest belongs to a secondary store. One store per partition is the primary, and
+   * new segments are added only there.
    */
   readonly isCopy: boolean
   /**

@@ -1,6 +1,6 @@
 // Copies one partition's archive to another store without a broker. It keeps objects that already
 // exist, verifies the others in transit and writes the manifest last. The result is marked as a
-// mirror. It supports reads, verification and restore like the primary.
+// copy. It supports reads, verification and restore like the primary.
 import { Semaphore } from '../../flow/semaphore.ts'
 import { MiB, leaderEpoch } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -9,10 +9,10 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Manifest } from '../manifest/manifest.ts'
 import { PageCache } from '../read/page-cache.ts'
 import { ArchiveReplica } from '../archive-replica.ts'
-import type { MirrorContext } from '../tier-context.ts'
+import type { SecondaryContext } from '../tier-context.ts'
 import { preclaimedStore } from '../tier-store.ts'
 import { PartMemory } from '../upload/part-memory.ts'
-import { Mirror, type MirrorDeps } from './mirror.ts'
+import { Secondary, type SecondaryDeps } from './mirror.ts'
 import { RepairQueue } from './repair.ts'
 
 /** Dependencies of `copyArchive`. */
@@ -23,7 +23,7 @@ export interface CopyArchivePorts {
   readonly to: ObjectStore
 }
 
-/** The amount copied, excluding segments that the mirror already had. */
+/** The amount copied, excluding segments that the target already had. */
 export interface CopiedArchive {
   readonly segments: number
   readonly bytes: number
@@ -44,16 +44,16 @@ export async function copyArchive(
   onProgress: (copied: CopiedArchive) => void,
 ): Promise<CopiedArchive> {
   const counter = (): { value: number } => ({ value: 0 })
-  const context: MirrorContext = {
+  const context: SecondaryContext = {
     crypto,
     clock,
     pages: new PageCache(crypto, PAGES_BYTES),
-    // Never delete from the mirror, because its readers are unknown here.
+    // Never delete from the target, because its readers are unknown here.
     graceMs: Number.MAX_SAFE_INTEGER,
     generation: () => manifest.generation,
     slots: new Semaphore({ unitsMax: UPLOADS_MAX, waitersMax: 1_000 }),
     memory: new PartMemory(UPLOAD_POOL_BYTES),
-    mirrored: { segments: counter(), bytes: counter(), repaired: counter() },
+    copied: { segments: counter(), bytes: counter(), repaired: counter() },
     log: () => undefined,
   }
   const { topicId, partition, topicName, writerEpoch } = manifest
@@ -63,20 +63,20 @@ export async function copyArchive(
   const replica = new ArchiveReplica(context, preclaimedStore('to', to), owner, (key) =>
     pending.has(key),
   )
-  const deps: MirrorDeps = {
+  const deps: SecondaryDeps = {
     context,
     local: null,
     primary: () => primary,
     replicas: () => [primary, replica],
     loadPage: primary.loadPage,
   }
-  const mirror = new Mirror(deps, replica, pending, new RepairQueue(context, null, replica))
+  const secondary = new Secondary(deps, replica, pending, new RepairQueue(context, null, replica))
   let copied = { segments: 0, bytes: 0 }
   do {
-    const { segments, bytes } = await mirror.step()
+    const { segments, bytes } = await secondary.step()
     copied = { segments: copied.segments + segments, bytes: copied.bytes + bytes }
     onProgress(copied)
-  } while (!mirror.isCurrent)
+  } while (!secondary.isCurrent)
   // A head may have changed without its contents. A leader adopts only a later one than it knows.
   const { sequence } = manifest
   await replica.archive.change((head) => (head.sequence > sequence ? null : { ...head, sequence }))

@@ -1,5 +1,5 @@
 // Determines which store holds a partition's primary archive. Normally it is the first store
-// checked. A move interrupted between its two writes leaves only mirrors. The most complete mirror
+// checked. A move interrupted between its two writes leaves only copies. The most complete one
 // is then promoted, and the move resumes from there. In a target of `tier mirror`,
 // promote-copy.ts decides on that.
 import { OperatingError } from '../../base/errors.ts'

@@ -1,12 +1,12 @@
-// Replicates a partition's archive from the primary to a mirror store. It copies segments, then
-// pages, and then writes a head marked as a mirror. A partial copy publishes the prefix that has
+// Replicates a partition's archive from the primary to a secondary store. It copies segments, then
+// pages, and then writes a head marked as a copy. A partial copy publishes the prefix that has
 // arrived, provided that it extends the previous one and holds all of a compacted log.
 //
 // Objects that the primary no longer references are deleted after the grace period. This is safe
 // because keys are never reused. Copies keep their keys, so failover, repair and restore can ask
 // any store for the same key.
 //
-//   copy segments ──▶ copy pages ──▶ write the mirror's head ──grace period──▶ delete
+//   copy segments ──▶ copy pages ──▶ write the copy's head ──grace period──▶ delete
 import type { Offset } from '../../base/units.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
@@ -20,7 +20,7 @@ import type { AuditFinding } from '../audit/audit-partition.ts'
 import type { AuditedBytes, ScrubbedArchive } from '../audit/scrubber.ts'
 import { isReferenced, type LoadPage } from '../read/locate.ts'
 import type { ArchiveReplica } from '../archive-replica.ts'
-import type { MirrorContext } from '../tier-context.ts'
+import type { SecondaryContext } from '../tier-context.ts'
 import type { Uploaded } from '../upload/uploader.ts'
 import { runAllInOrder } from '../failure-backoff.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
@@ -38,34 +38,34 @@ interface Progress {
   readonly entries: number
 }
 
-/** Dependencies of Mirror. */
-export interface MirrorDeps {
-  readonly context: MirrorContext
+/** Dependencies of Secondary. */
+export interface SecondaryDeps {
+  readonly context: SecondaryContext
   readonly local: LocalSegments | null
   /** The current primary. */
   primary(): ArchiveReplica
   /** Whether the store still has this role. A move or a sweep ends it, also during a step. */
-  isMirror?(mirror: Mirror): boolean
+  isSecondary?(secondary: Secondary): boolean
   /** All replicas of the partition, as sources for repair. */
   replicas(): readonly ArchiveReplica[]
   /** Loads pages of the primary's manifest from any store that has them. */
   readonly loadPage: LoadPage
 }
 
-/** Keeps one mirror of a partition's archive up to date. */
-export class Mirror implements ScrubbedArchive {
+/** Keeps a partition's archive in one secondary store up to date. */
+export class Secondary implements ScrubbedArchive {
   readonly replica: ArchiveReplica
-  readonly #deps: MirrorDeps
+  readonly #deps: SecondaryDeps
   readonly #repair: RepairQueue
-  /** Keys of copies, finished or in flight, that are not yet in the mirror's manifest. */
+  /** Keys of copies, finished or in flight, that are not yet in the copy's manifest. */
   readonly #pending: Set<string>
-  /** Nonce of the last primary manifest that was fully mirrored. */
-  #mirroredNonce = ''
+  /** Nonce of the last primary manifest that was fully copied. */
+  #copiedNonce = ''
   #running: Promise<unknown> = Promise.resolve()
 
   /** `pending` must be the set that `replica` consults before it treats an object as an orphan. */
   constructor(
-    deps: MirrorDeps,
+    deps: SecondaryDeps,
     replica: ArchiveReplica,
     pending: Set<string>,
     repair: RepairQueue,
@@ -84,9 +84,9 @@ export class Mirror implements ScrubbedArchive {
     return this.#deps.context.permit?.isRevoked === true
   }
 
-  /** Whether the mirror matches the primary's last known manifest. */
+  /** Whether the copy matches the primary's last known manifest. */
   get isCurrent(): boolean {
-    return this.#deps.primary().archive.manifest?.nonce === this.#mirroredNonce
+    return this.#deps.primary().archive.manifest?.nonce === this.#copiedNonce
   }
 
   /** Whether `step` has something to do. */
@@ -98,7 +98,7 @@ export class Mirror implements ScrubbedArchive {
 
   /**
    * Copies a bounded number of segments, repairs damage and deletes expired garbage. Steps are
-   * serialised. Throws `fenced` if a newer leader has written the mirror. Store errors propagate.
+   * serialised. Throws `fenced` if a newer leader has written the copy. Store errors propagate.
    */
   step(): Promise<Uploaded> {
     const run = this.#running.then(() => this.#step())
@@ -115,7 +115,7 @@ export class Mirror implements ScrubbedArchive {
     return this.replica.auditBytes(at)
   }
 
-  /** Collects orphans, except for objects that the primary references and the mirror will need. */
+  /** Collects orphans, except for objects that the primary references and the copy will need. */
   async collectOrphans(keys: readonly string[]): Promise<number> {
     // Catch up first, because the manifest may still belong to an earlier life.
     if (!this.isCurrent) return 0
@@ -141,7 +141,7 @@ export class Mirror implements ScrubbedArchive {
     )
   }
 
-  /** Throws if the primary was rolled back, and the mirror has records that have left the disk. */
+  /** Throws if the primary was rolled back, and the copy has records that have left the disk. */
   #checkRollback(from: Manifest, before: Manifest): void {
     const { logStart = 0, localStart = 0 } = this.#deps.local?.log ?? {}
     const end = Math.max(archiveEnd(from), logStart)
@@ -175,12 +175,12 @@ export class Mirror implements ScrubbedArchive {
     return copied
   }
 
-  /** Copies objects that are in `from` but not in `before`, and updates the mirror's manifest. */
+  /** Copies objects that are in `from` but not in `before`, and updates the copy's manifest. */
   async #catchUp(from: Manifest, before: Manifest): Promise<Uploaded> {
     const { archive, garbage } = this.replica
     if (this.isCurrent) return NOTHING
     if (isSame(before, from)) {
-      this.#mirroredNonce = from.nonce
+      this.#copiedNonce = from.nonce
       return NOTHING
     }
     await this.#deps.context.barrier?.(this.replica.tierStore, from.topicId)
@@ -189,14 +189,14 @@ export class Mirror implements ScrubbedArchive {
     const isComplete =
       progress.pages === from.pages.length && progress.entries === from.entries.length
     const nowMs = Math.floor(this.#deps.context.clock.wallMs())
-    const next = withOwnMarks(mirroredPrefix(from, progress), before, nowMs)
+    const next = withOwnMarks(copiedPrefix(from, progress), before, nowMs)
     const end = archiveEnd(next)
     const isProgress = isComplete || (end > archiveEnd(before) && end >= (from.compacted?.end ?? 0))
     if (!isProgress || (!isComplete && copied.segments === 0)) return copied
     let isUnchanged = false
     await archive.change(
       (current) => {
-        isUnchanged = current.nonce === before.nonce && this.#deps.isMirror?.(this) !== false
+        isUnchanged = current.nonce === before.nonce && this.#deps.isSecondary?.(this) !== false
         return isUnchanged ? next : null
       },
       { overwriteOlderGeneration: true },
@@ -204,7 +204,7 @@ export class Mirror implements ScrubbedArchive {
     // A move, or a late write of this broker's previous process, came first. The next step retries.
     if (!isUnchanged) return copied
     this.#pending.clear()
-    if (isComplete) this.#mirroredNonce = from.nonce
+    if (isComplete) this.#copiedNonce = from.nonce
     garbage.add(await this.#removedKeys(before, next))
     return copied
   }
@@ -270,8 +270,8 @@ export class Mirror implements ScrubbedArchive {
         throw error
       }
       copied.bytes += entry.objectBytes
-      context.mirrored.segments.value++
-      context.mirrored.bytes.value += entry.objectBytes
+      context.copied.segments.value++
+      context.copied.bytes.value += entry.objectBytes
     })
     return isComplete
   }
@@ -283,7 +283,7 @@ export class Mirror implements ScrubbedArchive {
     const found = await this.#deps.primary().store.get(key)
     const { crypto } = this.#deps.context
     if (found === null) throw new OperatingError('absent', `Cannot copy ${key}: it is gone`)
-    // Verify the page first. It will be the mirror's only index of these segments.
+    // Verify the page first. It will be the copy's only index of these segments.
     openPage(crypto, key, ref, found.bytes)
     const { bytes } = found
     const put = await store.put(key, bytes, { condition: { kind: 'absent' } })
@@ -345,7 +345,7 @@ const isConflictingPrimary = (target: Manifest, from: Manifest): boolean =>
   target.generation === from.generation &&
   archiveEnd(target) > archiveEnd(from)
 
-/** Whether `copy` is a mirror with the same contents as `from`. */
+/** Whether `copy` is marked as one, and has the same contents as `from`. */
 function isSame(copy: Manifest, from: Manifest): boolean {
   return (
     copy.isCopy &&
@@ -363,8 +363,8 @@ function isSame(copy: Manifest, from: Manifest): boolean {
   )
 }
 
-/** The mirror manifest for the copied prefix of `from`. */
-function mirroredPrefix(from: Manifest, { pages, entries }: Progress): Manifest {
+/** The secondary store's manifest for the copied prefix of `from`. */
+function copiedPrefix(from: Manifest, { pages, entries }: Progress): Manifest {
   return {
     ...from,
     isCopy: true,

@@ -1,8 +1,8 @@
 // Lets a leader go on in a bucket that `tier mirror` has filled. The heads there are copies, and
 // the leader makes its own the primary. It needs two proofs:
 //
-// - The bucket has the mark of `tier mirror`. A broker's mirror has none, and its primary may only
-//   be missing from the command line.
+// - The bucket has the mark of `tier mirror`. A broker's secondary store has none, and its primary
+//   may only be missing from the command line.
 // - The copy has all that the leader knows as archived. Those records, or their packs, may have
 //   left the disk.
 import { OperatingError } from '../../base/errors.ts'
@@ -48,8 +48,8 @@ export async function promoteCopy(
   if ((await store.head(COPIED_ALL_KEY)) === null) {
     throw new OperatingError(
       'refused',
-      `${prefix}: it holds only a mirror; also configure the primary store with --store, restore ` +
-        'from the mirror, or complete it with "stratalog tier mirror --store URL --to URL"',
+      `${prefix}: it holds only a copy; also configure the primary store with --store, restore ` +
+        'from the copy, or complete it with "stratalog tier mirror --store URL --to URL"',
     )
   }
   if (tierStore.hold !== null || !(await tierStore.confirm()))

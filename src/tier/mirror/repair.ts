@@ -6,7 +6,7 @@ import { pageKey, parseKey } from '../keys.ts'
 import { pageHash, type PageRef } from '../manifest/page.ts'
 import { locateKey } from '../read/locate.ts'
 import type { ArchiveReplica } from '../archive-replica.ts'
-import type { MirrorContext } from '../tier-context.ts'
+import type { SecondaryContext } from '../tier-context.ts'
 import { copySegment, type LocalSegments } from './copy-segment.ts'
 
 /** Maximum queue length per replica. Later reads and scrubs report the rest again. */
@@ -14,12 +14,12 @@ const DAMAGED_MAX = 1_000
 
 /** The repair queue of one archive replica. */
 export class RepairQueue {
-  readonly #context: MirrorContext
+  readonly #context: SecondaryContext
   readonly #local: LocalSegments | null
   readonly #replica: ArchiveReplica
   readonly #damaged = new Set<string>()
 
-  constructor(context: MirrorContext, local: LocalSegments | null, replica: ArchiveReplica) {
+  constructor(context: SecondaryContext, local: LocalSegments | null, replica: ArchiveReplica) {
     this.#context = context
     this.#local = local
     this.#replica = replica
@@ -83,7 +83,7 @@ export class RepairQueue {
   }
 
   #recordRepair(key: string): void {
-    this.#context.mirrored.repaired.value++
+    this.#context.copied.repaired.value++
     this.#context.log('info', 'repaired an archived object', { key, archive: this.#replica.name })
   }
 }

@@ -2,9 +2,9 @@
 // time. Only one store may take new segments. This file gives each store its role. For example, a
 // broker has the stores `main`, `cold` and `old`, and a topic sets `tier.stores=main,cold`:
 //
-//   main   primary   takes the uploads
-//   cold   mirror    copies the primary (mirror.ts)
-//   old    unlisted  is emptied (sweep.ts)
+//   main   primary     takes the uploads
+//   cold   secondary   copies the primary (secondary.ts)
+//   old    unlisted    is emptied (sweep.ts)
 //
 // If the setting becomes `cold,main`, the archive moves to `cold`:
 //
@@ -24,17 +24,17 @@ import type { TierContext, TierStore } from '../tier-context.ts'
 import type { ArchiveOwner } from '../upload/partition-archive.ts'
 import type { LocalSegments } from './copy-segment.ts'
 import { findPrimary } from './find-primary.ts'
-import { Mirror } from './mirror.ts'
+import { Secondary } from './mirror.ts'
 import { RepairQueue } from './repair.ts'
 import { Sweep } from './sweep.ts'
 
-/** The archive in one store. `mirror` or `sweep` is set while the store has that role. */
+/** The archive in one store. `secondary` or `sweep` is set while the store has that role. */
 interface Member {
   readonly replica: ArchiveReplica
-  /** Keys that the mirror has yet to add to this store's manifest. They are not orphans. */
+  /** Keys that the secondary has yet to add to this store's manifest. They are not orphans. */
   readonly pending: Set<string>
   readonly repair: RepairQueue
-  mirror: Mirror | null
+  secondary: Secondary | null
   sweep: Sweep | null
 }
 
@@ -117,25 +117,27 @@ export class ArchiveReplicaSet {
       hasFullLog: this.#log.localStart === 0 && !hadArchive,
     })
     this.#primary = this.#member(primary.tierStore)
-    this.#primary.mirror = null
+    this.#primary.secondary = null
     this.#isResolved = true
   }
 
-  /** Returns the mirrors of the listed stores, including a move's target. Creates missing ones. */
-  mirrors(): Mirror[] {
+  /**
+   * Returns the secondaries of the listed stores, including a move's target. Creates missing ones.
+   */
+  secondaries(): Secondary[] {
     if (!this.#isResolved) return []
-    const mirrors: Mirror[] = []
+    const secondaries: Secondary[] = []
     for (const name of this.listed) {
       // A store that is listed again finishes emptying first, then starts with fresh state.
       if (this.#members.get(name)?.sweep?.isEmpty === true) this.#members.delete(name)
       const member = this.#memberByName(name)
       if (member === this.#primary || member.sweep !== null) continue
-      member.mirror ??= new Mirror(
+      member.secondary ??= new Secondary(
         {
           context: this.#context,
           local: this.#local,
           primary: () => this.primary,
-          isMirror: (mirror) => this.#isResolved && member.mirror === mirror,
+          isSecondary: (secondary) => this.#isResolved && member.secondary === secondary,
           replicas: () => this.#active(),
           loadPage: this.loadPage,
         },
@@ -143,9 +145,9 @@ export class ArchiveReplicaSet {
         member.pending,
         member.repair,
       )
-      mirrors.push(member.mirror)
+      secondaries.push(member.secondary)
     }
-    return mirrors
+    return secondaries
   }
 
   /** The sweeps that empty unlisted stores. They start only once the primary is a listed store. */
@@ -160,7 +162,7 @@ export class ArchiveReplicaSet {
       if (!maySweep || listed.includes(name)) continue
       const unused = this.#memberByName(name)
       if (unused.sweep !== null) continue
-      unused.mirror = null
+      unused.secondary = null
       unused.sweep = new Sweep(this.#context, unused.replica, () => this.primary)
       sweeps.push(unused.sweep)
     }
@@ -175,14 +177,14 @@ export class ArchiveReplicaSet {
     const target = this.#target
     if (!this.isMoving || target?.replica.tierStore.claimed !== true) return
     await target.step()
-    const mirroredNonce = this.primary.archive.manifest?.nonce
-    if (!target.isCurrent || mirroredNonce === undefined) return
+    const copiedNonce = this.primary.archive.manifest?.nonce
+    if (!target.isCurrent || copiedNonce === undefined) return
     // If either write fails, the primary must be resolved from the stores again.
     this.#isResolved = false
     // Demote the primary only if its manifest is still the one that the target has copied.
     let isUnchanged = false
     const demoted = await this.primary.archive.change((current) => {
-      isUnchanged = current.nonce === mirroredNonce
+      isUnchanged = current.nonce === copiedNonce
       return isUnchanged ? { ...current, isCopy: true } : null
     })
     if (!isUnchanged) {
@@ -192,7 +194,7 @@ export class ArchiveReplicaSet {
     const { sequence } = demoted
     await target.replica.archive.change((current) => ({ ...current, isCopy: false, sequence }))
     this.#primary = this.#member(target.replica.tierStore)
-    this.#primary.mirror = null
+    this.#primary.secondary = null
     this.#isResolved = true
     this.#context.log('info', 'moved an archive', {
       from: demoted.topicName,
@@ -220,10 +222,10 @@ export class ArchiveReplicaSet {
     return { disk: this.#context.disk, log: this.#log }
   }
 
-  /** The mirror in the first listed store. Null if that store is the primary. */
-  get #target(): Mirror | null {
+  /** The secondary in the first listed store. Null if that store is the primary. */
+  get #target(): Secondary | null {
     const [first] = this.listed
-    return this.mirrors().find(({ replica }) => replica.tierStore.name === first) ?? null
+    return this.secondaries().find(({ replica }) => replica.tierStore.name === first) ?? null
   }
 
   /** The stores in order of preference, listed ones first. */
@@ -234,9 +236,9 @@ export class ArchiveReplicaSet {
     return [...first, ...stores.filter((store) => !first.includes(store))]
   }
 
-  /** The primary and its mirrors. */
+  /** The primary and its secondary stores. */
   #active(): ArchiveReplica[] {
-    return [this.primary, ...this.mirrors().map(({ replica }) => replica)]
+    return [this.primary, ...this.secondaries().map(({ replica }) => replica)]
   }
 
   /** The stores that a read tries, in order. Until the primary is resolved, it tries all. */
@@ -272,7 +274,7 @@ export class ArchiveReplicaSet {
       (key) => this.#isPending(tierStore.name, key),
     )
     const repair = new RepairQueue(this.#context, this.#local, replica)
-    const member: Member = { replica, pending, repair, mirror: null, sweep: null }
+    const member: Member = { replica, pending, repair, secondary: null, sweep: null }
     this.#members.set(tierStore.name, member)
     return member
   }

@@ -9,7 +9,7 @@ import { saveLocalManifest } from '../bucket/local-manifest.ts'
 import { OrphanSweeps } from '../audit/orphan-sweep.ts'
 import { departureText } from '../manifest/departure.ts'
 import { archiveEnd } from '../manifest/manifest.ts'
-import type { Mirror } from '../mirror/mirror.ts'
+import type { Secondary } from '../mirror/mirror.ts'
 import type { Sweep } from '../mirror/sweep.ts'
 import type { Uploaded } from '../upload/uploader.ts'
 import { taskOf, type Task } from '../tier-task.ts'
@@ -27,7 +27,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
   readonly #tier: Tier
   /** The upload, cleanup, merge and orphan tasks, in that order. */
   readonly #primaryTasks: readonly Task<Tier>[]
-  readonly #mirrorTasks = new Map<Mirror | Sweep, Task<Tier>>()
+  readonly #secondaryTasks = new Map<Secondary | Sweep, Task<Tier>>()
   readonly #orphanSweeps: OrphanSweeps
   /** The manifest with which uploads began to delay compaction, and the monotonic time. */
   #delaying: { readonly nonce: string; readonly sinceMs: number } | null = null
@@ -81,17 +81,20 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     return this.#wasForeign && state.isForeign ? departureText(state.name, state.departure) : null
   }
 
-  /** All tasks of this partition, for the primary, the mirrors and the stores being emptied. */
+  /**
+   * All tasks of this partition, for the primary, the secondary stores and the stores being
+   * emptied.
+   */
   tasks(): Task<Tier>[] {
     if (this.#state.permit.isRevoked) return []
     const all = [...this.#primaryTasks]
     if (this.#state.isForeign) return all
-    for (const mirror of this.#state.replicas.mirrors()) {
+    for (const secondary of this.#state.replicas.secondaries()) {
       all.push(
-        this.#mirrorTask(
-          mirror,
-          () => mirror.hasWork() || (mirror.isCurrent && this.#hasOrphans(mirror)),
-          () => this.#mirror(mirror),
+        this.#secondaryTask(
+          secondary,
+          () => secondary.hasWork() || (secondary.isCurrent && this.#hasOrphans(secondary)),
+          () => this.#copy(secondary),
         ),
       )
     }
@@ -100,14 +103,14 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
         await sweep.step()
         return NOTHING
       }
-      all.push(this.#mirrorTask(sweep, () => sweep.hasWork(), step))
+      all.push(this.#secondaryTask(sweep, () => sweep.hasWork(), step))
     }
     return all
   }
 
-  async #mirror(mirror: Mirror): Promise<Uploaded> {
-    const copied = await mirror.step()
-    if (mirror.isCurrent && this.#hasOrphans(mirror)) await this.#sweep(mirror)
+  async #copy(secondary: Secondary): Promise<Uploaded> {
+    const copied = await secondary.step()
+    if (secondary.isCurrent && this.#hasOrphans(secondary)) await this.#sweep(secondary)
     return copied
   }
 
@@ -152,17 +155,17 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     return isReplacing ? 0 : archiveEnd(manifest)
   }
 
-  #mirrorTask(
-    worker: Mirror | Sweep,
+  #secondaryTask(
+    worker: Secondary | Sweep,
     hasWork: Task<Tier>['hasWork'],
     step: () => Promise<Uploaded>,
   ): Task<Tier> {
-    const known = this.#mirrorTasks.get(worker)
+    const known = this.#secondaryTasks.get(worker)
     if (known !== undefined) return known
     const { tierStore, archive } = worker.replica
     const target = { store: () => tierStore, manifest: () => archive.manifest }
     const task = taskOf(this.#tier, target, { isPrimary: false, isSerial: false, hasWork, step })
-    this.#mirrorTasks.set(worker, task)
+    this.#secondaryTasks.set(worker, task)
     return task
   }
 
@@ -225,7 +228,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     this.#state.permit.check()
     await this.#state.log.advanceLogStart(this.#state.startFor(limit))
     this.#warnOfEvicted()
-    // Move the primary only if the target is current. Until then its mirror task catches it up.
+    // Move the primary only if the target is current. Until then its copy task catches it up.
     const { canMove } = this.#state.replicas
     const uploader = this.#state.uploader
     let uploaded: Uploaded
@@ -277,7 +280,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     const { archive, garbage } = this.#state.primary
     const replicas = [
       this.#state.primary,
-      ...this.#state.replicas.mirrors().map(({ replica }) => replica),
+      ...this.#state.replicas.secondaries().map(({ replica }) => replica),
     ]
     await runAllInOrder([
       () => this.#state.replicas.repair.run(replicas),

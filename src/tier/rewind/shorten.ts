@@ -23,7 +23,7 @@ import { SplicedFile } from '../upload/spliced-file.ts'
 import { searchStart, verdictOf, type BatchFacts, type EndRule } from './end-rule.ts'
 
 /** How to end a partition. */
-export interface Cutting extends EndRule {
+export interface Truncation extends EndRule {
   /** Compaction beyond this offset may have used records that the restore leaves out. */
   readonly stable: number
   /** Whether a moment has seen markers in the partition. The archive's end may show them too. */
@@ -70,19 +70,21 @@ export class Shortener {
   readonly #loadPage: LoadPage = (ref) =>
     this.#ports.pages.load(this.#ports.store, this.#manifest, ref)
 
-  /** Applies `cutting` and a rewind. Throws `corrupt` or `absent` if it needs a damaged object. */
-  async shorten(cutting: Cutting | null, voidFrom: number = Infinity): Promise<Shortened> {
+  /**
+   * Applies `truncation` and a rewind. Throws `corrupt` or `absent` if it needs a damaged object.
+   */
+  async shorten(truncation: Truncation | null, voidFrom: number = Infinity): Promise<Shortened> {
     const manifest = this.#manifest
     const last = await this.#producersAtEnd(manifest)
-    const isTransactional = last.hasMarkers || cutting?.isTransactional === true
+    const isTransactional = last.hasMarkers || truncation?.isTransactional === true
     // Since an earlier time, the producers that show transactions may have expired.
-    const isCut = isTransactional || cutting?.time !== null
-    const rule = cutting && (isCut ? cutting : { ...cutting, cutEnd: Infinity })
+    const isCut = isTransactional || truncation?.time !== null
+    const rule = truncation && (isCut ? truncation : { ...truncation, cutEnd: Infinity })
     const found = await this.#findEnd(rule ?? { cutEnd: Infinity, time: null })
     const wanted = Math.min(found.end, Math.max(voidFrom, manifest.logStart))
     // A log that ends inside its compacted part would lack the keys that were written again later.
     const cleanedTo = Math.max(cleanedToOf(manifest), manifest.compacted?.purgedTo ?? 0)
-    const isPastCut = cutting !== null && cleanedTo > Math.min(wanted, cutting.stable)
+    const isPastCut = truncation !== null && cleanedTo > Math.min(wanted, truncation.stable)
     const end = offset(Math.min(Math.max(wanted, cleanedTo), archiveEnd(manifest)))
     const untimedEnd = end === found.end ? found.untimedEnd : end
     return { ...(await this.endAt(end, last)), isTransactional, isPastCut, untimedEnd }

@@ -1,6 +1,6 @@
-// Read failover across a primary store and its mirrors. A get goes to the first healthy store and
-// moves to the next on an error, a missing object or a slow response. A store that failed is tried
-// last for a while. All other operations go to the primary.
+// Read failover across a primary store and its secondary stores. A get goes to the first healthy
+// store and moves to the next on an error, a missing object or a slow response. A store that failed
+// is tried last for a while. All other operations go to the primary.
 import { must } from '../../base/assert.ts'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
@@ -41,7 +41,7 @@ export class StoreHealth {
   }
 }
 
-/** The primary store or one of its mirrors. */
+/** The primary store or one of its secondary stores. */
 export interface Replica {
   readonly name: string
   readonly store: ObjectStore
@@ -57,7 +57,7 @@ export interface FailoverDeps {
   damaged(name: string, key: string): void
 }
 
-/** An ObjectStore whose gets fail over to mirrors. */
+/** An ObjectStore whose gets fail over to secondary stores. */
 export class FailoverStore implements ObjectStore {
   readonly #deps: FailoverDeps
 
@@ -83,7 +83,7 @@ export class FailoverStore implements ObjectStore {
 
   /**
    * Rereads corrupt data from each store in turn until `isValid` accepts a copy. Returns null if no
-   * copy is valid or there are no mirrors.
+   * copy is valid or there are no secondary stores.
    */
   async getVerified(
     key: string,

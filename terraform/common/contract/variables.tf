@@ -106,7 +106,7 @@ variable "network_cidr" {
 }
 
 variable "nat_gateways" {
-  description = "Gives the new network outbound internet access, for an OAuth issuer or a mirror on another cloud."
+  description = "Gives the new network outbound internet access, for an OAuth issuer or a secondary store on another cloud."
   type        = bool
   default     = false
   nullable    = false
@@ -174,12 +174,12 @@ variable "mirrors" {
 
   validation {
     condition     = alltrue([for name in keys(var.mirrors) : can(regex("^[a-z0-9][a-z0-9_-]{0,31}$", name)) && name != "main"])
-    error_message = "Name each mirror with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
+    error_message = "Name each secondary store with up to 32 lowercase letters, digits, hyphens and underscores. The name main is taken."
   }
 
   validation {
     condition     = alltrue([for url in var.mirrors : can(regex("^(s3://|gs://|az://\\w+/)[\\w.-]+([/?][^@#,]*)?$", url))])
-    error_message = "Write each mirror as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
+    error_message = "Write each secondary store as s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or az://ACCOUNT/CONTAINER/PREFIX."
   }
 }
 

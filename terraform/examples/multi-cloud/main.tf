@@ -1,4 +1,4 @@
-# Three brokers on AWS that mirror their archive to Google Cloud. Google trusts the brokers' AWS
+# Three brokers on AWS that copy their archive to Google Cloud. Google trusts the brokers' AWS
 # roles, so no cloud key exists.
 
 terraform {
@@ -14,7 +14,7 @@ variable "release" {
 }
 
 variable "google_project" {
-  description = "Id of the project that holds the mirror."
+  description = "Id of the project that holds the secondary store."
   type        = string
 }
 

@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.ts'
 import { term } from '../../../src/base/units.ts'
 import { RaftTransport } from '../../../src/cluster/raft/raft-transport.ts'
 import { decodeMessage, encodeMessage } from '../../../src/cluster/raft/raft-wire.ts'
-import type { LinkHandler, OpenLink, Peers } from '../../../src/peer/peers.ts'
+import type { ChannelHandler, OpenChannel, Peers } from '../../../src/peer/peers.ts'
 import { membership } from '../../../src/raft/membership.ts'
 import type { Message } from '../../../src/raft/messages.ts'
 
@@ -69,13 +69,13 @@ test.each([{ index: 5 }, { term: term(8) }, { term: term(5) }, { kind: 'membersh
 
 test('RaftTransport carries a snapshot that spans several frames', () => {
   const received: Uint8Array[] = []
-  const serve = (_channel: string, accept: OpenLink): void => {
+  const serve = (_channel: string, accept: OpenChannel): void => {
     const send = (parts: readonly Uint8Array[]): void => {
       const frame = Buffer.concat(parts)
       handler.onFrame(frame)
       frame.fill(0)
     }
-    const handler: LinkHandler = accept({
+    const handler: ChannelHandler = accept({
       peerId: 1,
       version: 0,
       queuedBytes: 0,

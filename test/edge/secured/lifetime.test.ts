@@ -1,7 +1,7 @@
 // Access over time: delegated credentials, open streams, quotas and the audit log, at a broker's
 // own gateway, a standalone one and a Worker.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { Links } from '../../../edge/auth/links.ts'
+import { UrlSigner } from '../../../edge/auth/links.ts'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
 import { encodeAssertion } from '../../../edge/policy/messages.ts'
@@ -211,7 +211,7 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
       60,
       null,
     )
-    const link = await new Links(secret, ports.clock).sign('/v1/archive/orders', 60)
+    const link = await new UrlSigner(secret, ports.clock).sign('/v1/archive/orders', 60)
     expect(await statusOf(doors.broker(bearer(token), READ))).toBe(401)
     expect(await statusOf(doors.broker({}, `GET ${link?.path}`))).toBe(401)
   })

@@ -27,7 +27,7 @@ await brokers.run(async () => {
   brokers.start([2], join)
   brokers.start([3], [...join, '--set', `internal.advertised=${RELAY.host}:${RELAY.port}`])
   await brokers.healthy()
-  await finds('a sound network', DOCTOR, /ok +network +6 links/, /ok +clock/, /ok +quorum/)
+  await finds('a sound network', DOCTOR, /ok +network +6 connections/, /ok +clock/, /ok +quorum/)
 
   const onSecond = (command: string): string => shell(`${onHost(2).join(' ')} ${command}`)
   onSecond('tc qdisc add dev eth0 root tbf rate 4mbit burst 16k latency 200ms')

@@ -17,7 +17,7 @@ await brokers.run(async () => {
     'an older broker',
     `stratalog doctor cluster --bootstrap ${kafkaOf(3)}`,
     /warn +versions +broker\(s\) 3 are too old/,
-    /ok +network +4 links/,
+    /ok +network +4 connections/,
     /ok +bytes-at-risk/,
     /broker 2: a sync takes/,
   )
@@ -27,7 +27,7 @@ await brokers.run(async () => {
   await finds(
     'a hung broker',
     DOCTOR,
-    /fail +brokers +broker 3: is down or cut off/,
+    /fail +brokers +broker 3: is down or isolated/,
     /fail +partitions +3 under-replicated: orders-0/,
     /warn +quorum +voter 3/,
     /exit 3/,

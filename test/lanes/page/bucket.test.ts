@@ -91,7 +91,7 @@ test('a broker shows what is archived, its cost and its mirrors', async () => {
   await page.getByRole('table', { name: 'Estimate' }).getByText('$3,888.00').first().waitFor()
   await checkView(page, 'bucket-cost')
   await tab(page, 'Stores')
-  await page.getByText('Every mirror is in sync').waitFor()
+  await page.getByText('Every secondary store is in sync').waitFor()
 })
 
 test('an Iceberg table has its figures, and lines that quote its name', async () => {

@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { getCACertificates, setDefaultCACertificates } from 'node:tls'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { openRedis, type RedisCache } from '../../../adapters/cache/redis.ts'
-import type { LinkPorts } from '../../../adapters/cache/redis-link.ts'
+import type { RedisPorts } from '../../../adapters/cache/redis-link.ts'
 import { Quotas } from '../../../edge/auth/quota.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import type { SharedBlocks } from '../../../src/ports/shared-cache.ts'
@@ -19,7 +19,7 @@ import { startRedis, type RedisServer } from './server.ts'
 
 const clock = createClock()
 /** A late reply counts as a miss. These tests are about the replies, so the link waits longer. */
-const patient: LinkPorts['clock'] = {
+const patient: RedisPorts['clock'] = {
   monotonicMs: () => clock.monotonicMs(),
   turn: (task) => clock.turn(task),
   after: (ms, task) => clock.after(100 * ms, task),

@@ -278,10 +278,10 @@ describe('the module', () => {
 
   test.each([
     ['The name main is taken', { ...onR2, mirrors: { main: 'gs://b' } }],
-    ['Write each mirror as', { ...onR2, mirrors: { cold: 'gs://b/a,b' } }],
-    ['region=REGION to each mirror', { ...onR2, mirrors: { cold: 's3://b' } }],
+    ['Write each secondary store as', { ...onR2, mirrors: { cold: 'gs://b/a,b' } }],
+    ['region=REGION to each secondary store', { ...onR2, mirrors: { cold: 's3://b' } }],
     ["needs the brokers' main store", { mirrors: { cold: 'gs://b' } }],
-    ["each mirror's cloud", { ...onR2, mirrors: { cold: 'gs://b' } }],
+    ["each secondary store's cloud", { ...onR2, mirrors: { cold: 'gs://b' } }],
     ['needs a KMS', { secrets: { ...secrets, AZURE_STORAGE_KEY: 'k', STRATALOG_ENCRYPTION_KEY } }],
     ['Use a name', { name: 'Events' }],
     ['npm run release', { bundle: 'missing.js' }],

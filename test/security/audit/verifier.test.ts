@@ -72,7 +72,9 @@ describe.each([
     expect(faultsOf(pick([0, 1, 2, 1, 2, 3]), options).length === 0).toBe(options.allowsRepeats)
     const fork = chainOf(keys, 'other').slice(2)
     expect(faultsOf([...lines, ...fork], options).join()).toContain('out of order')
-    expect(faultsOf([...pick([0, 1]), ...fork], options).join()).toContain('does not link')
+    expect(faultsOf([...pick([0, 1]), ...fork], options).join()).toContain(
+      'does not follow the entry',
+    )
   })
 })
 

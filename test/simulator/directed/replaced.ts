@@ -75,7 +75,7 @@ export const REPLACED: Scenarios = {
       await cluster.sleep(5000)
       old.resume()
       await cluster.sleep(3000)
-      assert.equal(it.replica(6)?.host.links.to(4), undefined)
+      assert.equal(it.replica(6)?.host.channels.to(4), undefined)
       assert.ok(hasStopped(old))
     }),
 

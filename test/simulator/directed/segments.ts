@@ -64,7 +64,7 @@ export const SEGMENT_SCENARIOS: Scenarios = {
     async (it, cluster) => {
       await fill(it, 3)
       const follower = must(it.replica(3), 'It is open')
-      const link = follower.host.links.to(1)
+      const link = follower.host.channels.to(1)
       const receive = follower.receive.bind(follower)
       const faults = [7, 500]
       // A broker of the previous release sends such batches from its disk.
@@ -79,7 +79,7 @@ export const SEGMENT_SCENARIOS: Scenarios = {
       await fill(it, 6, 3)
       await it.caughtUp(3)
       assert.deepEqual([await offsetsOn(it, 3), faults], [range(6), []])
-      assert.equal(follower.host.links.to(1), link)
+      assert.equal(follower.host.channels.to(1), link)
       assert.equal(cluster.logged('a replicated batch was refused').length, 1)
     },
   ),

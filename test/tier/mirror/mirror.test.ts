@@ -59,9 +59,9 @@ describe('a mirror', () => {
     await bed.quiesce()
     expect([...bed.tier.lags()]).toEqual([['cold', 0]])
     const log = bed.harness.at(0)
-    const mirroredEnd = log.nextOffset
+    const copiedEnd = log.nextOffset
     await bed.segment()
-    await bed.run(log.advanceLogStart(mirroredEnd))
+    await bed.run(log.advanceLogStart(copiedEnd))
     await bed.step()
     await bed.step()
     expect([...bed.tier.lags()]).toEqual([['cold', 1]])
@@ -349,7 +349,7 @@ describe('a partition whose stores contradict each other', () => {
     await lone.segment()
     const error = await lone.step().catch(asError)
     expect(error).toMatchObject({ kind: 'refused' })
-    expect((error as Error).message).toContain('only a mirror')
+    expect((error as Error).message).toContain('only a copy')
   })
 
   it('waits for the grace period before emptying the old store', async () => {

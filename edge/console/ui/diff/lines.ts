@@ -6,7 +6,7 @@
 const EDITS_MAX = 1000
 /** The most lines that a search compares. */
 const STEPS_MAX = 5_000_000
-/** Longer lines are compared in pieces, so that cutting a line never hides a change. */
+/** Longer lines are compared in pieces, so that truncating a line never hides a change. */
 const PIECE = /[^\n]{1,400}\n?|\n/gu
 /** Unchanged lines that stay around a change. */
 const CONTEXT_LINES = 3

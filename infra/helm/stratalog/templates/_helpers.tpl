@@ -57,7 +57,7 @@ securityContext:
       - configMap: { name: kube-root-ca.crt }
 {{- end }}
 
-{{/* The flags for the mirrors, which brokers and gateways share. */}}
+{{/* The flags for the secondary stores, which brokers and gateways share. */}}
 {{- define "stratalog.mirrors" -}}
 {{- range .Values.mirrors }}
 - {{ print "--mirror=" . | quote }}

@@ -41,7 +41,7 @@
 {{- range .Values.mirrors }}
   {{- $name := regexFind "^[^=]*" . }}
   {{- if or (has $name $stores) (not (regexMatch "^[a-z0-9][a-z0-9_-]{0,31}=(s3|gs|az)://[^/?]" .)) }}
-    {{- fail (printf "Write the mirror '%s' as NAME=URL, such as cold=gs://BUCKET. Each name must be unique and not 'main'." .) }}
+    {{- fail (printf "Write the store '%s' as NAME=URL, such as cold=gs://BUCKET. Each name must be unique and not 'main'." .) }}
   {{- end }}
   {{- $stores = append $stores $name }}
 {{- end }}

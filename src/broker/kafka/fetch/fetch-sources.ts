@@ -115,7 +115,7 @@ export class FetchSources {
     if (!canServe || this.#unconfirmed?.has(target) === true)
       return this.#refuse(target, topic, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     // A successor may have further records. This broker cannot name it.
-    if (leader?.isCutOff === true && fetchOffset >= view.offsets.lastStable)
+    if (leader?.isIsolated === true && fetchOffset >= view.offsets.lastStable)
       return partOf(target, null, ErrorCode.NOT_LEADER_OR_FOLLOWER)
     if (epoch >= 0 && epoch < placement.epoch)
       return this.#refuse(target, topic, ErrorCode.FENCED_LEADER_EPOCH)

@@ -1,4 +1,4 @@
-// Asks the running brokers whether they have the files of a step. The next step would cut off a
+// Asks the running brokers whether they have the files of a step. The next step would lock out a
 // broker that lacks them. The brokers report the certificates in use, which can differ from files.
 import { X509Certificate } from 'node:crypto'
 import { OperatingError, asError } from '../../../base/errors.ts'

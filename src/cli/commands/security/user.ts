@@ -176,7 +176,7 @@ function deleteCommand(io: Io): Command {
     })
 }
 
-/** The deletion has revoked the user, unless a broker is old or cut off. Returns that warning. */
+/** The deletion has revoked the user, unless a broker is old or isolated. Returns that warning. */
 const confirmRevoked = (client: Client, name: string): Promise<string> =>
   changeAccess(client, { action: 'disconnect', subject: userPrincipal(name) }).catch(
     (error: unknown) =>

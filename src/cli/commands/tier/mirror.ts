@@ -195,7 +195,7 @@ async function copyMark({ from, to }: Copy): Promise<void> {
 
 /** Whether the target's mark is later in the chain than the source's. */
 async function hasMoved({ from, to, crypto }: CopyArchivePorts): Promise<boolean> {
-  // The source may be in use, and a broker's mirror may share its chain.
+  // The source may be in use, and a broker's secondary store may share its chain.
   const [target, source] = [await readMark(to, crypto), await readMark(from, crypto)]
   return source !== null && target?.chain === source.chain && target.sequence > source.sequence
 }

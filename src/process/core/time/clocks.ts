@@ -1,9 +1,9 @@
-// Builds the clocks of one task. A clock belongs to a lane, which carries one number from the
+// Builds the clocks of one task. A clock belongs to a track, which carries one number from the
 // sources to the step that needs it, through every stateful step between them.
 //
-// - Each step that depends on time has a lane for its event time, with its own time for each
-//   partition. The lane ends at an earlier step that emits by time, and takes that step's time.
-// - Each partition of a joined table has a lane for its offset (gate.ts).
+// - Each step that depends on time has a track for its event time, with its own time for each
+//   partition. The track ends at an earlier step that emits by time, and takes that step's time.
+// - Each partition of a joined table has a track for its offset (gate.ts).
 import { feedersOf, stepsOf, tableSideOf, upstreamOf } from '../graph.ts'
 import type { Program, Source, Stateful, Step } from '../graph.ts'
 import type { Progress } from '../progress.ts'
@@ -48,23 +48,25 @@ export interface StepClocks {
   readonly all: StepClock[]
   /** The times of its results. They wait for all due entries. */
   readonly outputs: { clock: StepClock; holdMs: number; saved: { time: number } }[]
-  /** The partitions and steps at which its own lane begins. */
+  /** The partitions and steps at which its own track begins. */
   readonly origins: Feeder[]
   /** The streams and the tables before it. */
   readonly newest: Map<Newest, boolean>
   pace?: Pace
   tableClock?: StepClock
-  /** If it feeds a join that waits for time: its clock in each such lane, and that lane's pace. */
+  /**
+   * If it feeds a join that waits for time: its clock in each such track, and that track's pace.
+   */
   readonly orders: { clock: StepClock; pace: Pace }[]
   gate?: Gate
 }
 
-interface Lane {
+interface Track {
   readonly name: string
   readonly isTime: boolean
-  /** The one task that reads the lane's partition. */
+  /** The one task that reads the track's partition. */
   readonly owner?: number
-  /** Returns the feeders at which the lane begins, or null if it leads through the step. */
+  /** Returns the feeders at which the track begins, or null if it leads through the step. */
   begin(step: Step): Feeder['saved'][] | null
 }
 
@@ -166,10 +168,10 @@ export class Clocks {
       if (!begun.has(one)) begun.set(one, originsOf(one))
       return (begun.get(one) as Feeder[]).map(({ saved }) => saved)
     }
-    const lane = { name: ` ${name}`, isTime: true, begin }
-    this.#openOutput(step, `${name} all`, lane, timing?.graceMs)
+    const track = { name: ` ${name}`, isTime: true, begin }
+    this.#openOutput(step, `${name} all`, track, timing?.graceMs)
     if (timing?.joinsTable && timing.emitsLater)
-      own.tableClock = this.#openClock(step, inputs.toSpliced(0, 1), `${name} table`, lane)
+      own.tableClock = this.#openClock(step, inputs.toSpliced(0, 1), `${name} table`, track)
     for (const one of own.tableClock ? tableSideOf(step) : []) {
       const clock = one.kind === 'stateful' && this.byName.get(`${one.name} all ${name}`)
       // A window would close before its queued records.
@@ -196,12 +198,12 @@ export class Clocks {
               ? null
               : []
         const name = ` at ${id} ${ordinal} ${reader} ${partition}`
-        const lane = { name, isTime: false, owner: partition % progress.sent.length, begin }
+        const track = { name, isTime: false, owner: partition % progress.sent.length, begin }
         const clock = this.#openClock(
           step,
           step.inputs.toSpliced(0, 1),
           `${step.name} table${name}`,
-          lane,
+          track,
         )
         return { topic, partition, clock }
       })
@@ -211,21 +213,21 @@ export class Clocks {
     this.of(step).gate = new Gate(saved, arrivals, this.of(step).all)
   }
 
-  /** Leads a lane through a step. */
-  #openOutput(step: Stateful, name: string, lane: Lane, graceMs = 0): Feeder['saved'] {
+  /** Leads a track through a step. */
+  #openOutput(step: Stateful, name: string, track: Track, graceMs = 0): Feeder['saved'] {
     const { timing, inputs } = step
     const saved = (this.#task.progress.outputs[name] ??= { time: NO_TIME })
     if (this.byName.has(name)) return saved
     // A table's timestamps say nothing about the progress of its join.
-    const skipsTable = lane.isTime && timing?.joinsTable && !timing.emitsLater
+    const skipsTable = track.isTime && timing?.joinsTable && !timing.emitsLater
     const clock = this.#openClock(
       step,
       skipsTable ? inputs.toSpliced(1) : inputs,
       name,
-      lane,
+      track,
       graceMs,
     )
-    this.of(step).outputs.push({ clock, holdMs: lane.isTime ? (timing?.holdMs ?? 0) : 0, saved })
+    this.of(step).outputs.push({ clock, holdMs: track.isTime ? (timing?.holdMs ?? 0) : 0, saved })
     return saved
   }
 
@@ -233,20 +235,20 @@ export class Clocks {
     step: Step,
     inputs: readonly Step[],
     name: string,
-    lane: Lane,
+    track: Track,
     graceMs = 0,
   ): StepClock {
     const { progress } = this.#task
     const tasks = progress.sent.length
-    let { owner } = lane
+    let { owner } = track
     let senders = 1
     const feeders = feedersOf(inputs).flatMap((one) => {
-      const begun = lane.begin(one)
+      const begun = track.begin(one)
       const width = one.kind === 'source' ? this.#task.topicOf(one.topic).partitions : tasks
       senders = Math.max(senders, Math.min(tasks, width))
       if (begun !== null || one.kind === 'source') return begun ?? []
       owner = undefined
-      return this.#openOutput(one, `${one.name} all${lane.name}`, lane)
+      return this.#openOutput(one, `${one.name} all${track.name}`, track)
     })
     const fresh = { reached: NO_TIME, time: NO_TIME, marks: [], announced: NO_TIME }
     const saved = (progress.clocks[name] ??= fresh)

@@ -4,8 +4,9 @@
 // objects. core/order.ts has the format, and collection/ deletes the objects.
 //
 // A store may lack a pack: it has missed an upload, or the topic's stores have changed. A
-// partition's primary store then gets the pack from another. In a mirror the order ends before that
-// pack, and goes on once the archive has passed it. A pack that no store has holds back no order.
+// partition's primary store then gets the pack from another. In a secondary store the order ends
+// before that pack, and goes on once the archive has passed it. A pack that no store has holds back
+// no order.
 import { concatBytes } from '../../../base/bytes.ts'
 import { OperatingError, isDamage } from '../../../base/errors.ts'
 import { MiB, offset } from '../../../base/units.ts'
@@ -155,14 +156,14 @@ export class OrderWriter {
     const pieces = new Map<PartitionTier, Piece>()
     const room = { bytes: OBJECT_BYTES }
     const { member, tiering } = this.#broker
-    const hasMirrors = (tiering?.tier.stores.length ?? 0) > 1
+    const hasSecondaries = (tiering?.tier.stores.length ?? 0) > 1
     const packs = new Inventory(this.bucket.store, restoresIn(member.image()))
     await forEachConcurrent(all, READS_MAX, async (due) => {
       const read = await this.#logged(due.replica, () => this.#read(due, room))
       // A sole store has confirmed each upload, but may since have been replaced by an old copy.
-      if (read && (hasMirrors || !this.#written.has(due.tier)))
+      if (read && (hasSecondaries || !this.#written.has(due.tier)))
         await this.#logged(due.tier, () => this.#fill(due, read, packs))
-      const piece = read && hasMirrors ? await this.#restorable(due, read, packs) : read
+      const piece = read && hasSecondaries ? await this.#restorable(due, read, packs) : read
       // A follower's log may have other batches at these offsets.
       if (piece === null || due.tier.isGone) return
       if (piece.stored.length > 0 || due.hasNewStart) pieces.set(due.tier, piece)
@@ -186,7 +187,7 @@ export class OrderWriter {
         const from = Math.max(progress.orderedEnd, logStart)
         // The archive waits for open transactions. A cut need not, because a restore aborts them.
         const limit = leader.mayLoseRecords ? leader.archiveLimit : leader.offsets.highWatermark
-        // A mirror that lags behind the disk must first get the archive.
+        // A secondary store that lags behind the disk must first get the archive.
         const isReadable = isDiskless(topic.configs) && from >= log.localStart
         const missing = this.#missing.get(tier)
         const isBlocked = missing?.awaitsArchive === true && from === missing.from

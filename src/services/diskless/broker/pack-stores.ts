@@ -139,7 +139,10 @@ export class PackStores {
     })
   }
 
-  /** Returns the failure, or null. A slow mirror misses packs before it can use up the memory. */
+  /**
+   * Returns the failure, or null. A slow secondary store misses packs before it can use up the
+   * memory.
+   */
   async #putInto(bucket: ClaimedStore, pack: PackId, bytes: Uint8Array): Promise<Error | null> {
     const sending = (): number => this.#sendingBytes.get(bucket) ?? 0
     const isBehind = sending() > this.#sendingBytesMax

@@ -25,8 +25,8 @@ export interface PackerDeps {
 /** A valid batch. */
 export interface Packable {
   readonly batch: Uint8Array
-  /** Batches with the same lane keep their order, and lie side by side so one read gets all. */
-  readonly lane: object
+  /** Batches with the same pipeline keep their order, and lie side by side so one read gets all. */
+  readonly pipeline: object
   readonly isSuccessor: boolean
   /** Gets the placeholder once the bytes are stored, or a KafkaError. */
   readonly outcome: Outcome
@@ -35,7 +35,7 @@ export interface Packable {
 type Outcome = PromiseWithResolvers<Uint8Array>
 
 /** A batch whose upload has started. */
-interface Entry extends Pick<Packable, 'lane' | 'outcome'> {
+interface Entry extends Pick<Packable, 'pipeline' | 'outcome'> {
   readonly placeholder: Uint8Array
   isStored: boolean
 }
@@ -47,7 +47,7 @@ export class Packer {
   #roomBytes = 0
   #cancel: Cancel = () => undefined
   #lastStartMs = -Infinity
-  /** By lane, the oldest first. */
+  /** By pipeline, the oldest first. */
   readonly #sent = new Map<object, Entry[]>()
 
   constructor(deps: PackerDeps) {
@@ -69,13 +69,13 @@ export class Packer {
 
   #start(): void {
     const pack = this.#deps.newPack()
-    const batches = [...Map.groupBy(this.#takeOpen(), ({ lane }) => lane).values()].flat()
+    const batches = [...Map.groupBy(this.#takeOpen(), ({ pipeline }) => pipeline).values()].flat()
     let position = PACK_HEADER_BYTES
-    const entries = batches.map(({ batch, lane, isSuccessor, outcome }) => {
+    const entries = batches.map(({ batch, pipeline, isSuccessor, outcome }) => {
       const placeholder = placeholderOf(batch, { ...pack, position, isSuccessor })
       position += batch.length - HEADER_BYTES
-      const entry = { lane, placeholder, outcome, isStored: false }
-      if (this.#sent.get(lane)?.push(entry) === undefined) this.#sent.set(lane, [entry])
+      const entry = { pipeline, placeholder, outcome, isStored: false }
+      if (this.#sent.get(pipeline)?.push(entry) === undefined) this.#sent.set(pipeline, [entry])
       return entry
     })
     this.#lastStartMs = this.#deps.clock.monotonicMs()
@@ -92,26 +92,26 @@ export class Packer {
       return
     }
     for (const entry of entries) entry.isStored = true
-    for (const lane of new Set(entries.map((entry) => entry.lane))) {
-      const waiting = this.#sent.get(lane)?.findIndex(({ isStored }) => !isStored) ?? -1
-      for (const { placeholder, outcome, isStored } of this.#take(lane, 0, waiting)) {
+    for (const pipeline of new Set(entries.map((entry) => entry.pipeline))) {
+      const waiting = this.#sent.get(pipeline)?.findIndex(({ isStored }) => !isStored) ?? -1
+      for (const { placeholder, outcome, isStored } of this.#take(pipeline, 0, waiting)) {
         assert(isStored, 'A placeholder follows its pack')
         outcome.resolve(placeholder)
       }
     }
   }
 
-  /** Fails the entries of an upload, and all later batches of their lanes. */
+  /** Fails the entries of an upload, and all later batches of their pipelines. */
   #failFrom(entries: readonly Entry[], error: KafkaError): void {
     const failed = new Set<object>()
     for (const entry of entries) {
-      const at = this.#sent.get(entry.lane)?.indexOf(entry) ?? -1
+      const at = this.#sent.get(entry.pipeline)?.indexOf(entry) ?? -1
       if (at < 0) continue
-      failed.add(entry.lane)
-      for (const { outcome } of this.#take(entry.lane, at, -1)) outcome.reject(error)
+      failed.add(entry.pipeline)
+      for (const { outcome } of this.#take(entry.pipeline, at, -1)) outcome.reject(error)
     }
     for (const packable of this.#takeOpen()) {
-      if (failed.has(packable.lane)) packable.outcome.reject(error)
+      if (failed.has(packable.pipeline)) packable.outcome.reject(error)
       else this.add(packable)
     }
   }
@@ -124,11 +124,11 @@ export class Packer {
     for (const { outcome } of [...sent, ...this.#takeOpen()]) outcome.reject(error)
   }
 
-  /** Removes the entries `[from, to)` of a lane. A `to` of -1 is its end. */
-  #take(lane: object, from: number, to: number): Entry[] {
-    const queue = this.#sent.get(lane) ?? []
+  /** Removes the entries `[from, to)` of a pipeline. A `to` of -1 is its end. */
+  #take(pipeline: object, from: number, to: number): Entry[] {
+    const queue = this.#sent.get(pipeline) ?? []
     const taken = queue.splice(from, (to < 0 ? queue.length : to) - from)
-    if (queue.length === 0) this.#sent.delete(lane)
+    if (queue.length === 0) this.#sent.delete(pipeline)
     return taken
   }
 

@@ -35,7 +35,7 @@ const STALL_MS = 2_000
 const FINISH_MS = 7_000
 
 /** The writes of one partition that have not ended. */
-interface Lane {
+interface Pipeline {
   count: number
   /** Their sequences, by producer. */
   readonly sequences: Map<number, number[]>
@@ -47,7 +47,8 @@ interface Lane {
   drained: PromiseWithResolvers<void> | null
 }
 
-const drainOf = (lane: Lane): Promise<void> => (lane.drained ??= Promise.withResolvers()).promise
+const drainOf = (pipeline: Pipeline): Promise<void> =>
+  (pipeline.drained ??= Promise.withResolvers()).promise
 
 const keyOf = ({ topicId, index }: PartitionIdentity): string => `${topicId}/${index}`
 
@@ -66,7 +67,7 @@ export class Writer implements BucketWriter {
   readonly #stores: PackStores
   readonly #cache: PackCache
   readonly #bytesMax: number
-  readonly #lanes = new Map<string, Lane>()
+  readonly #pipelines = new Map<string, Pipeline>()
   /** By the name of their destination. */
   readonly #packers = new Map<string, Packer>()
   readonly #metrics: Readonly<Record<'bytes' | 'failures', Counter> & { seconds: Histogram }>
@@ -124,8 +125,8 @@ export class Writer implements BucketWriter {
   }
 
   drained(to: PartitionIdentity): Promise<void> | null {
-    const lane = this.#lanes.get(keyOf(to))
-    return lane === undefined ? null : drainOf(lane)
+    const pipeline = this.#pipelines.get(keyOf(to))
+    return pipeline === undefined ? null : drainOf(pipeline)
   }
 
   /** It is not async, because a suspended call would keep `batchView` and its whole frame. */
@@ -135,7 +136,7 @@ export class Writer implements BucketWriter {
     const { length } = batchView
     const head = new Uint8Array(batchView.subarray(0, header.HEADER_BYTES))
     const packer = this.#packerFor(this.#stores.destinationOf(write.topicId))
-    const { lane, isSuccessor, leave } = this.#enter(write, packer)
+    const { pipeline, isSuccessor, leave } = this.#enter(write, packer)
     const fail = (error: unknown): Promise<never> => {
       const code = error instanceof KafkaError ? error.code : ErrorCode.REQUEST_TIMED_OUT
       partitions.admission.order.rejected(head, index, code)
@@ -151,7 +152,7 @@ export class Writer implements BucketWriter {
       return result
     }
     try {
-      return finish(this.#upload(write, { lane, packer, isSuccessor })).catch(fail)
+      return finish(this.#upload(write, { pipeline, packer, isSuccessor })).catch(fail)
     } catch (error) {
       return fail(error)
     }
@@ -160,42 +161,42 @@ export class Writer implements BucketWriter {
   /** Whether an earlier batch of the same producer is in flight here, or has just failed. */
   hasPredecessor(to: PartitionIdentity, batch: Uint8Array): boolean {
     const sequence = header.baseSequence(batch, 0)
-    const own = this.#lanes.get(keyOf(to))?.sequences.get(header.uncheckedProducerId(batch, 0))
+    const own = this.#pipelines.get(keyOf(to))?.sequences.get(header.uncheckedProducerId(batch, 0))
     if (own?.some((earlier) => precedes(earlier, sequence)) === true) return true
     return this.#broker.partitions.admission.order.followsRejected(batch, to.index)
   }
 
-  /** Adds a write to its lane. */
+  /** Adds a write to its pipeline. */
   #enter(
     write: BucketWrite,
     packer: Packer,
-  ): { readonly lane: Lane; readonly isSuccessor: boolean; readonly leave: () => void } {
+  ): { readonly pipeline: Pipeline; readonly isSuccessor: boolean; readonly leave: () => void } {
     const key = keyOf(write)
     const idle = { count: 0, packer, uploaded: null, turn: null, drained: null }
-    const lane: Lane = this.#lanes.get(key) ?? { ...idle, sequences: new Map() }
+    const pipeline: Pipeline = this.#pipelines.get(key) ?? { ...idle, sequences: new Map() }
     const producer = header.uncheckedProducerId(write.batchView, 0)
     const sequence = header.baseSequence(write.batchView, 0)
-    const own = lane.sequences.get(producer) ?? []
+    const own = pipeline.sequences.get(producer) ?? []
     const isIdempotent = header.isIdempotent(write.batchView)
     const isSuccessor = isIdempotent && this.hasPredecessor(write, write.batchView)
-    if (isIdempotent && own.push(sequence) === 1) lane.sequences.set(producer, own)
-    if (lane.count++ === 0) this.#lanes.set(key, lane)
+    if (isIdempotent && own.push(sequence) === 1) pipeline.sequences.set(producer, own)
+    if (pipeline.count++ === 0) this.#pipelines.set(key, pipeline)
     this.#bytes += WRITE_BYTES
     const leave = (): void => {
       if (isIdempotent) own.splice(own.indexOf(sequence), 1)
-      if (own.length === 0) lane.sequences.delete(producer)
+      if (own.length === 0) pipeline.sequences.delete(producer)
       this.#release(WRITE_BYTES)
-      if (--lane.count > 0) return
-      this.#lanes.delete(key)
-      lane.drained?.resolve()
+      if (--pipeline.count > 0) return
+      this.#pipelines.delete(key)
+      pipeline.drained?.resolve()
     }
-    return { lane, isSuccessor, leave }
+    return { pipeline, isSuccessor, leave }
   }
 
-  /** Checks a copy of the batch, and gives it to the packer after the lane's earlier ones. */
+  /** Checks a copy of the batch, and gives it to the packer after the pipeline's earlier ones. */
   #upload(
     { topicId, index, batchView, version }: BucketWrite,
-    { lane, packer, isSuccessor }: { lane: Lane; packer: Packer; isSuccessor: boolean },
+    { pipeline, packer, isSuccessor }: { pipeline: Pipeline; packer: Packer; isSuccessor: boolean },
   ): Promise<Uint8Array> {
     const topic = this.#broker.member.image().topicById(topicId)
     if (topic === undefined) throw unknownTopic()
@@ -210,18 +211,18 @@ export class Writer implements BucketWriter {
     const join = (batch: Checked): void => {
       if (this.#isClosed) return outcome.reject(storeError('the broker is stopping'))
       if (!(batch instanceof Uint8Array)) return outcome.reject(new RefusedBatch(batch))
-      lane.uploaded = outcome.promise
-      packer.add({ batch, lane, isSuccessor, outcome })
+      pipeline.uploaded = outcome.promise
+      packer.add({ batch, pipeline, isSuccessor, outcome })
     }
-    if (lane.packer !== packer) {
+    if (pipeline.packer !== packer) {
       // The topic has other stores now, and two packers have no common order.
-      const uploaded = (): unknown => lane.uploaded?.catch(() => undefined)
-      lane.turn = Promise.resolve(lane.turn).then(uploaded)
-      lane.packer = packer
+      const uploaded = (): unknown => pipeline.uploaded?.catch(() => undefined)
+      pipeline.turn = Promise.resolve(pipeline.turn).then(uploaded)
+      pipeline.packer = packer
     }
-    if (lane.turn === null && !(checking instanceof Promise)) join(checking)
+    if (pipeline.turn === null && !(checking instanceof Promise)) join(checking)
     else {
-      lane.turn = Promise.allSettled([checking, lane.turn]).then(([result]) =>
+      pipeline.turn = Promise.allSettled([checking, pipeline.turn]).then(([result]) =>
         result.status === 'fulfilled' ? join(result.value) : outcome.reject(result.reason),
       )
     }
@@ -263,7 +264,7 @@ export class Writer implements BucketWriter {
 
   /** Gives the present writes a short time to end. No connection waits for those with acks=0. */
   async finish(): Promise<void> {
-    const ends = Array.from(this.#lanes.values(), drainOf)
+    const ends = Array.from(this.#pipelines.values(), drainOf)
     const timeUp = Promise.withResolvers<void>()
     const cancel = this.#broker.ports.clock.after(FINISH_MS, timeUp.resolve)
     await Promise.race([Promise.all(ends), timeUp.promise]).finally(cancel)

@@ -3,7 +3,7 @@
 // serves fetches from its own replica, and passes queries for offsets on to the leader.
 //
 // Some requests need the leader itself, such as those of queues, and a stand-in may have no
-// replica or be cut off. All brokers then give that client the real leaders for a while.
+// replica or be isolated. All brokers then give that client the real leaders for a while.
 import { Cache } from '../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'

@@ -77,7 +77,7 @@ export async function copyTails(
   return () => deleteCopies(to, spare, current, rest)
 }
 
-/** The batches that the source's archives lack. A new mirror's order may name collected packs. */
+/** The batches that the source's archives lack. A new copy's order may name collected packs. */
 async function unarchived({ crypto, from }: Stores, pieces: readonly Piece[]): Promise<Piece[]> {
   const open: Piece[] = []
   for (const piece of pieces) {

@@ -14,7 +14,7 @@ import type { CommittedOffset, GroupOffsets, TopicPartition } from './offsets.ts
 import type { GroupPartition } from './partition.ts'
 import { isStorable } from './records.ts'
 import type { GroupRecord, OffsetRecord } from './records.ts'
-import { placeholderGroup } from './shard.ts'
+import { emptyGroup } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** One partition of a commit. */
@@ -224,9 +224,9 @@ export function deleteOffsets(
   })
   for (const record of records) partition.shard.apply(record)
   if (partition.shard.get(groupId) === undefined) {
-    const placeholder = placeholderGroup(groupId)
-    partition.shard.apply(placeholder)
-    records.push(placeholder)
+    const empty = emptyGroup(groupId)
+    partition.shard.apply(empty)
+    records.push(empty)
   }
   partition.write(records)
   partition.refresh(entry)

@@ -28,7 +28,7 @@ import type { GroupLimits, GroupPorts } from './options.ts'
 import { decodeRecord, encodeRecord, MODERN_RECORDS } from './records.ts'
 import type { GroupRecord, ModernRecord, OffsetRecord } from './records.ts'
 import { isPortable, isStored, modernTombstones, modernTypeOf } from './shard.ts'
-import { offsetRecordsOf, ownRecordsOf, placeholderGroup, Shard } from './shard.ts'
+import { offsetRecordsOf, ownRecordsOf, emptyGroup, Shard } from './shard.ts'
 import type { GroupEntry } from './shard.ts'
 
 /** The client-supplied fields of a JoinGroup. */
@@ -249,7 +249,7 @@ export class GroupPartition implements StateMachine {
   makeClassic(entry: GroupEntry): void {
     const { groupId, group } = entry
     const stored = {
-      ...must(placeholderGroup(groupId).group, 'A placeholder is no tombstone'),
+      ...must(emptyGroup(groupId).group, 'An empty group is no tombstone'),
       protocolType: CONSUMER_PROTOCOL_TYPE,
       stateTimestampMs: group.stateTimestampMs,
     }

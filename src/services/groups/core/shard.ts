@@ -61,7 +61,7 @@ export const isPortable = (record: GroupRecord): boolean =>
  * A record that keeps an empty group alive after its last offset is deleted. As in Kafka, tools
  * that delete offsets can then still find the group. The next `expire` removes it.
  */
-export const placeholderGroup = (groupId: string): GroupRecord & { readonly kind: 'group' } => ({
+export const emptyGroup = (groupId: string): GroupRecord & { readonly kind: 'group' } => ({
   kind: 'group',
   groupId,
   group: {
@@ -297,9 +297,9 @@ export class Shard {
         records.push(this.#deleteOffset(entry, { ...record, committed: null }))
       }
       if (records.length === before || offsets.size > 0 || isStored(entry)) continue
-      const placeholder = placeholderGroup(groupId)
-      entry.stored = placeholder.group
-      records.push(placeholder)
+      const empty = emptyGroup(groupId)
+      entry.stored = empty.group
+      records.push(empty)
     }
     return records
   }

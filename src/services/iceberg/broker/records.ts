@@ -55,7 +55,7 @@ function hasVoid(batches: Uint8Array, rewinds: readonly Rewind[]): boolean {
   return false
 }
 
-/** Cuts a read that ends at `to` before its first batch that starts at `limit` or later. */
+/** Shortens a read that ends at `to` before its first batch that starts at `limit` or later. */
 function below(batches: Uint8Array, to: number, limit: number): Pick<Read, 'batches' | 'to'> {
   for (let at = 0; to > limit && at < batches.length; at += header.batchLength(batches, at)) {
     const base = header.baseOffset(batches, at)

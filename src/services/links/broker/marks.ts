@@ -2,7 +2,7 @@
 // chain like those of a bucket: a copy of the disks lacks all later ones, and a restore lacks all.
 import { hex } from '../../../base/bytes.ts'
 import { updateProperty } from '../../../broker/tier/membership.ts'
-import { linksIn } from '../../../cluster/decide/history.ts'
+import { entriesIn } from '../../../cluster/decide/history.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import { scopedConfigs, scopedNames } from '../../../cluster/scopes.ts'
 import { isRecorded, withSuccessor } from '../../../tier/bucket/history-mark.ts'
@@ -59,7 +59,7 @@ export class Marks {
   async #renew(): Promise<Mark> {
     let sequence = 0
     await updateProperty(this.#deps.member, PROPERTY, (value) => {
-      const marks = withSuccessor(linksIn(value), null, this.#token)
+      const marks = withSuccessor(entriesIn(value), null, this.#token)
       sequence = marks.at(-1)?.sequence ?? 0
       return JSON.stringify(marks)
     })
@@ -69,7 +69,7 @@ export class Marks {
 
 /** Whether this cluster has given out the mark. Only a denial needs the controller. */
 export async function hasMark({ log, member }: LinkDeps, mark: Mark): Promise<boolean> {
-  const isKnown = (): boolean => isRecorded(linksIn(member.image().property(PROPERTY)), mark)
+  const isKnown = (): boolean => isRecorded(entriesIn(member.image().property(PROPERTY)), mark)
   if (!isKnown()) await log.fresh.catchUp()
   return isKnown()
 }

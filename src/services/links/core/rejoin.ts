@@ -1,6 +1,6 @@
 // Decides how a topic of a former source becomes a mirror of the cluster that has taken it over.
 //
-//   former source   ───────── shared ─────────┼── only here: saved, then cut
+//   former source   ───────── shared ─────────┼── only here: saved, then truncated
 //   new source      ───────── shared ─────────┼·· gap ··┼── new records ──▶
 //
 // The shared part stays unless it can no longer become the new source's log. The topic is then

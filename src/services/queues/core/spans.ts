@@ -101,7 +101,7 @@ export class Spans {
     return this.#spans
   }
 
-  /** Returns the runs of a range, cut to it. Offsets below the start have none. */
+  /** Returns the runs of a range, limited to it. Offsets below the start have none. */
   within(range: Range): Span[] {
     const { to } = range
     const found: Span[] = []

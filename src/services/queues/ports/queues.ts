@@ -68,7 +68,7 @@ export const DEAD_JOBS_PREFIX = '__dead_jobs.'
 
 /** The longest delay of a release. */
 export const DELAY_MS_MAX = 86_400_000
-/** A worker's error is cut to this many characters. */
+/** A worker's error is truncated to this many characters. */
 export const ERROR_LENGTH_MAX = 1000
 
 /** The result of a receive. */

@@ -182,7 +182,7 @@ function fittedSetting(
     return null
   }
   if (name === 'tier.ack.stores' && Number(value) > 1) {
-    const remedy = 'set it again after adding mirrors'
+    const remedy = 'set it again after adding secondary stores'
     warn(`Removed ${setting} from ${owner}: one store cannot meet it; ${remedy}`)
     return null
   }

@@ -30,7 +30,7 @@ import type { TimeBound } from '../../../tier/rewind/end-rule.ts'
 import { listMoments, readMoment } from '../core/moments.ts'
 import { presentId } from '../../../cluster/successors.ts'
 import type { ListedMoment, Moment, MomentPorts } from '../core/moments.ts'
-import type { Cutting } from '../../../tier/rewind/shorten.ts'
+import type { Truncation } from '../../../tier/rewind/shorten.ts'
 import { Tails, type Known } from '../../diskless/core/tails.ts'
 import { INTAKE_PREFIX, parseIntakeKey } from '../../../tier/intake/intake-keys.ts'
 import { headKey, type ArchiveIdentity } from '../../../tier/keys.ts'
@@ -81,7 +81,7 @@ export interface Decisions {
 /** The decisions, and their meaning for each partition. */
 export interface RestorePlan extends Decisions {
   readonly extentOf: ExtentOf
-  cuttingOf(identity: ArchiveIdentity): Cutting | null
+  truncationOf(identity: ArchiveIdentity): Truncation | null
   pastOf(identity: ArchiveIdentity): PastName | undefined
   /** The first offset of a manifest that a rewind has taken back, or Infinity. */
   voidFrom(manifest: Manifest): number
@@ -200,7 +200,7 @@ export function planOf(image: ClusterImage, decisions: Decisions): RestorePlan {
     voidFrom: (manifest) => voidIn(image, manifest),
     newestOf: at.newest,
     pastOf: ({ topicId, partition }) => decisions.pasts?.[partitionKey(topicId, partition)],
-    cuttingOf(identity) {
+    truncationOf(identity) {
       if (staysAsLast(image.topicById(identity.topicId))) return null
       const position = at.cut(identity)
       return {

@@ -76,7 +76,7 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
         [...partitions.keys()].some((partition) => {
           const one = found.get(partitionKey(topicId, partition))
           const seen =
-            one?.isTransactional ?? plan.cuttingOf({ topicId, partition })?.isTransactional
+            one?.isTransactional ?? plan.truncationOf({ topicId, partition })?.isTransactional
           return test(one, seen === true)
         }),
       )

@@ -273,8 +273,8 @@ async function prepare(
     const preview = async (): Promise<PartitionOutcome> =>
       (await advised(manifest, previewPartition(previewing, manifest))).outcome
     const outcome = await preview()
-    const cutting = outcome.isPastCut ? plan.cuttingOf(manifest) : null
-    const past = cutting && (await findPast(previewing, { ...plan, manifest, cutting }))
+    const truncation = outcome.isPastCut ? plan.truncationOf(manifest) : null
+    const past = truncation && (await findPast(previewing, { ...plan, manifest, truncation }))
     if (past !== null) pasts[key] = past
     found.set(key, past === null ? outcome : await preview())
   })

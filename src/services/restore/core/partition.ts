@@ -7,7 +7,7 @@
 // 4. Write the gap segment and the start offsets to local disk, as a running log would.
 //
 // A note on the disk precedes step 3. A repeated restore that finds the noted gap in the manifest
-// goes on after that step, so no partition is cut twice or gets two gaps.
+// goes on after that step, so no partition is truncated twice or gets two gaps.
 import { must } from '../../../base/assert.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../../base/units.ts'
@@ -29,7 +29,7 @@ import { openPast, type PastName } from '../../../tier/compacted/past.ts'
 import { copySegments, setAside } from './aside.ts'
 import { shortenPast } from './return.ts'
 import { putFile } from '../../../tier/rewind/rewind.ts'
-import { Shortener, type Cutting, type Shortened } from '../../../tier/rewind/shorten.ts'
+import { Shortener, type Truncation, type Shortened } from '../../../tier/rewind/shorten.ts'
 import { headKey, type ArchiveIdentity } from '../../../tier/keys.ts'
 import { trimmed, withLineage, withSegments } from '../../../tier/manifest/change.ts'
 import { entryKey } from '../../../tier/manifest/entry.ts'
@@ -51,7 +51,7 @@ export interface RestorePartitionPorts extends GapTools {
   /** Whether the partition needs its whole log on disk. By default none does. */
   isCompacted?(manifest: Manifest): boolean
   /** How to end the partition. By default it keeps its whole archive. */
-  cuttingOf?(identity: ArchiveIdentity): Cutting | null
+  truncationOf?(identity: ArchiveIdentity): Truncation | null
   /** The past archive that takes the place of the current one, if any. */
   pastOf?(identity: ArchiveIdentity): PastName | undefined
   /** The first offset that a rewind has taken back, if the manifest has missed one. */
@@ -141,20 +141,20 @@ export async function beginPartition(
 export async function previewPartition(
   ports: Pick<
     RestorePartitionPorts,
-    'store' | 'crypto' | 'cuttingOf' | 'knownEnd' | 'pastOf' | 'voidFrom'
+    'store' | 'crypto' | 'truncationOf' | 'knownEnd' | 'pastOf' | 'voidFrom'
   >,
   manifest: Manifest,
 ): Promise<PlannedPartition> {
   const pages = new PageCache(ports.crypto, PAGES_BYTES)
-  const cutting = ports.cuttingOf?.(manifest) ?? null
+  const truncation = ports.truncationOf?.(manifest) ?? null
   const voidFrom = ports.voidFrom?.(manifest)
   const reading = { ...ports, pages }
   const current = new Shortener(reading, manifest)
   const name = ports.pastOf?.(manifest)
   const past = name && (await openPast(reading, manifest, name))
-  const shortened = await (past && cutting
-    ? shortenPast(reading, { manifest, cutting }, past)
-    : current.shorten(cutting, voidFrom))
+  const shortened = await (past && truncation
+    ? shortenPast(reading, { manifest, truncation }, past)
+    : current.shorten(truncation, voidFrom))
   const { end, producers, records, isTransactional, isPastCut, untimedEnd } = shortened
   // The current archive has fewer records below the end than a past one.
   const below = past ? (await current.endAt(end)).records : records
@@ -217,7 +217,7 @@ async function takeOver(
     const manifest = await archive.change((current) => {
       const canTakeOver = current.sequence === 0 || current.writerEpoch < epoch
       if (!canTakeOver || current.nonce !== before.nonce) return null
-      // Restoring from a mirror promotes it to primary.
+      // Restoring from a secondary store promotes it to primary.
       return { ...withLineage(withSegments(kept, added), [{ epoch, start: end }]), isCopy: false }
     })
     if (manifest.entries.at(-1)?.nonce === nonce)

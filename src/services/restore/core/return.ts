@@ -14,26 +14,26 @@ import {
 import { trimmed } from '../../../tier/manifest/change.ts'
 import { archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
 import { searchStart } from '../../../tier/rewind/end-rule.ts'
-import { Shortener, type Cutting, type Shortened } from '../../../tier/rewind/shorten.ts'
+import { Shortener, type Truncation, type Shortened } from '../../../tier/rewind/shorten.ts'
 
 /** A partition's current archive, and how to end it. */
 export interface Return {
   readonly manifest: Manifest
-  readonly cutting: Cutting
+  readonly truncation: Truncation
   /** The first offset of an archive that a rewind has taken back, or Infinity. */
   voidFrom(manifest: Manifest): number
 }
 
 /** Returns the newest intact past archive that has the cut, or null. Reads all of its bytes. */
 export async function findPast(ports: ArchivePorts, wanted: Return): Promise<PastName | null> {
-  const { manifest, cutting } = wanted
-  const cleanedToMax = Math.min(cutting.stable, cutting.time?.after.end ?? Infinity)
+  const { manifest, truncation } = wanted
+  const cleanedToMax = Math.min(truncation.stable, truncation.time?.after.end ?? Infinity)
   for (const { generation, cleanedTo } of await listPast(ports.store, manifest)) {
     if (cleanedTo > cleanedToMax) continue
     try {
       const past = await openPast(ports, manifest, { generation, cleanedTo })
       // Older archives end even earlier.
-      if (archiveEnd(past.manifest) < searchStart(cutting)) return null
+      if (archiveEnd(past.manifest) < searchStart(truncation)) return null
       if (await fits(ports, wanted, past)) return { generation, cleanedTo }
     } catch (error) {
       if (!isLost(error)) throw error
@@ -45,14 +45,14 @@ export async function findPast(ports: ArchivePorts, wanted: Return): Promise<Pas
 /** Ends a past archive at the cut. Records that retention has deleted since do not return. */
 export function shortenPast(
   ports: ArchivePorts,
-  { manifest, cutting }: Pick<Return, 'manifest' | 'cutting'>,
+  { manifest, truncation }: Pick<Return, 'manifest' | 'truncation'>,
   past: Past,
 ): Promise<Shortened> {
   const logStart = offset(Math.min(manifest.logStart, archiveEnd(past.manifest)))
   // An archive from before the first replacement must still count as that of a compacted log.
   const { compacted = { end: 0, purgedTo: 0, marks: [] } } = past.manifest
   const kept = { ...trimmed(past.manifest, logStart).manifest, compacted }
-  return new Shortener({ ...ports, store: past.store }, kept).shorten(cutting)
+  return new Shortener({ ...ports, store: past.store }, kept).shorten(truncation)
 }
 
 async function fits(ports: ArchivePorts, wanted: Return, past: Past): Promise<boolean> {

@@ -1,5 +1,5 @@
 // Applies a client's rights to a request of the registry, on the broker that the client asked. It
-// checks the subjects that the request names, filters lists, cuts out pages and audits changes.
+// checks the subjects that the request names, filters lists, selects pages and audits changes.
 import { MiB } from '../../../base/units.ts'
 import { RegistryError, refuse } from '../core/registry/errors.ts'
 import { contentOf, isPositive } from '../core/registry/records.ts'

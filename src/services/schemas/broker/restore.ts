@@ -1,5 +1,5 @@
 // Tells the operator of `tier restore` which records may lack their schemas. It only reads, so a
-// dry run can use it too. The registry's topic is never cut back, so a schema that was deleted
+// dry run can use it too. The registry's topic is never truncated, so a schema that was deleted
 // permanently after the restored moment stays deleted.
 import { MiB, offset } from '../../../base/units.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'

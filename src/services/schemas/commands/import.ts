@@ -15,7 +15,7 @@ import type { Call, VersionJson } from '../../../manage/client/admin/registry.ts
 
 const SETTINGS = ['compatibilityLevel', 'compatibilityPolicy', 'compatibilityGroup', 'normalize']
 /** Holds an id for a moment, so that the registry retires it. */
-const PLACEHOLDER = 'stratalog-import'
+const SCRATCH_SUBJECT = 'stratalog-import'
 
 type Flags = TableFlags &
   Partial<Record<'fromUser' | 'fromPasswordFile' | 'fromTokenFile', string>> & { keepMode?: true }
@@ -97,7 +97,7 @@ async function write(to: Call, { versions, configs, contexts }: Copy): Promise<v
   }
   for (const [context, id] of contexts) {
     if (id === null || (await to(idRequest(context, id)).catch(orNull)) !== null) continue
-    const path = pathOf('subjects', context + PLACEHOLDER)
+    const path = pathOf('subjects', context + SCRATCH_SUBJECT)
     await to(`POST ${path}/versions`, { id, schema: '"null"' })
       .then(() => to(`DELETE ${path}`))
       .then(() => to(`DELETE ${path}?permanent=true`))

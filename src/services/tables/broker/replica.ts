@@ -1,7 +1,7 @@
 // One replica of one partition of a table. Operations get it from the router, and use three things:
 //
 //   read(attempt, use)   runs `use` on the index, once that is as fresh as the attempt demands
-//   lane.submit(…)       decides and appends a write, on the leader
+//   writeQueue.submit(…) decides and appends a write, on the leader
 //   applier              the position of the index, and its rebuild
 //
 // A read omits a key only after its tombstone is committed, so no other clock or time to live can
@@ -20,7 +20,7 @@ import type { Found, IndexSettings, Row, TableIndex } from '../ports/table-index
 import { Applier, type ApplierDeps } from './applier.ts'
 import { Barrier, notLeading } from './barrier.ts'
 import { timeUp, type Attempt } from './context.ts'
-import { Lane } from './writers/lane.ts'
+import { WriteQueue } from './writers/lane.ts'
 
 /** The most keys that one write expires. */
 const EXPIRED_KEYS_MAX = 500
@@ -41,7 +41,7 @@ export class TableReplica {
   readonly replica: Replica
   readonly applier: Applier
   readonly barrier: Barrier
-  readonly lane: Lane
+  readonly writeQueue: WriteQueue
   /** The current settings. */
   table: Table
   readonly #deps: ApplierDeps
@@ -52,7 +52,7 @@ export class TableReplica {
     this.table = options.table
     this.applier = new Applier(deps, this.replica, options)
     this.barrier = new Barrier(deps.ports.clock, this.replica, this.applier)
-    this.lane = new Lane(deps, this)
+    this.writeQueue = new WriteQueue(deps, this)
   }
 
   get partition(): number {
@@ -169,7 +169,7 @@ export class TableReplica {
         const next = merged(table, lastRows[0] ?? null, { origin, row })
         return next === null ? NOTHING : { rows: [next], result: undefined }
       }
-      return this.lane.submit(
+      return this.writeQueue.submit(
         { keys: [row.key], isBlind: false, bytes: sizeOf(row), decide },
         attempt,
       )
@@ -178,10 +178,10 @@ export class TableReplica {
     await Promise.all(writes)
   }
 
-  /** The lane writes the tombstone of each key that has still expired. */
+  /** The write queue writes the tombstone of each key that has still expired. */
   async #expire(attempt: Attempt, keys: readonly Uint8Array[]): Promise<void> {
     const proposal = { keys, isBlind: false, bytes: 0, decide: () => NOTHING }
-    await this.lane.submit(proposal, attempt)
+    await this.writeQueue.submit(proposal, attempt)
     await this.#await(
       attempt,
       this.replica.view.offsets.highWatermark,

@@ -1,7 +1,7 @@
 // The table service of one broker. It puts the parts together and implements the Tables port.
 //
-//   reads, writes ──▶ router ──▶ replica ──▶ lane ──▶ log ──▶ applier ──▶ index
-//                                   └──────▶ barrier ───────────────────────▲
+//   reads, writes ──▶ router ──▶ replica ──▶ write queue ──▶ log ──▶ applier ──▶ index
+//                                   └──────▶ barrier ──────────────────────────────▲
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { checkWritable } from '../../../cluster/links/rules.ts'
 import { writeRefusal } from '../../../cluster/links/state.ts'

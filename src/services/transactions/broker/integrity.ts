@@ -112,7 +112,7 @@ export class Integrity {
   async #checkHere({ topic, partition }: Branch, by: Producer, beganMs: number): Promise<number> {
     const leader = await leaderLookup(this.#deps.partitions).byName(topic, partition)
     if (typeof leader === 'number') return leader
-    if (!leader.isOpen || leader.isCutOff) return NOT_LEADER_OR_FOLLOWER
+    if (!leader.isOpen || leader.isIsolated) return NOT_LEADER_OR_FOLLOWER
     if (leader.mayLoseRecords && !this.#reported.has(leader)) {
       this.#reported.add(leader)
       this.#deps.ports.telemetry.log('warn', 'transaction.unprotected', { topic, partition })

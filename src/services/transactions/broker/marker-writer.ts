@@ -36,7 +36,7 @@ export class MarkerWriter {
     const leader = await leaderLookup(this.#deps.partitions).byName(marker.topic, marker.partition)
     if (typeof leader === 'number') return leader
     const { readOnly } = leader.rules
-    // A reversed link has saved and cut this cluster's part of the transaction.
+    // A reversed link has saved and truncated this cluster's part of the transaction.
     if (readOnly?.isCopy === true) return marker.stamp === Infinity ? readOnly.code : ErrorCode.NONE
     if (marker.stamp === Infinity && !marker.commit) return this.#abortByHand(leader, marker)
     if (marker.commit) {

@@ -6,7 +6,7 @@
 # refused: an ACM certificate in eu-west-1
 # refused: cannot name a key by its alias
 # refused: The name main is taken
-# refused: Write each mirror as
+# refused: Write each secondary store as
 # refused: Set confirm_destroy to
 run "variables" {
   command = plan

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { createClock } from '../../../../src/platform/clock.ts'
 import { createCompression } from '../../../../src/platform/compression.ts'
 import { createCrypto } from '../../../../src/platform/crypto.ts'
-import { Lanes } from '../../../../src/services/schemas/broker/payloads/lanes.ts'
+import { TaskQueues } from '../../../../src/services/schemas/broker/payloads/lanes.ts'
 import type { RunTasks, Task } from '../../../../src/services/schemas/broker/payloads/tasks.ts'
 import { Verdicts } from '../../../../src/services/schemas/broker/payloads/verdicts.ts'
 import { inProcessTasks } from '../../../sim/payload-tasks.ts'
@@ -18,7 +18,7 @@ const TASK: Task = {
   schemas: new Map([[1, { id: 1, guid: '', type: 'AVRO', text: '"int"', references: [] }]]),
 }
 const BATCH = batchOf([framed(1, 2)])
-const lanesOf = (run: RunTasks): Lanes => new Lanes(run, (work) => void work)
+const lanesOf = (run: RunTasks): TaskQueues => new TaskQueues(run, (work) => void work)
 
 test.each<[string, RunTasks]>([
   ['cannot start', () => null],
@@ -31,10 +31,10 @@ test.each<[string, RunTasks]>([
 })
 
 test('a task that throws fails alone', async () => {
-  const lanes = lanesOf(inProcessTasks(ports).run)
+  const queues = lanesOf(inProcessTasks(ports).run)
   const broken = { ...TASK, plans: null } as unknown as Task
   const results = await Promise.allSettled(
-    [TASK, broken, TASK].map((task) => lanes.run('t', task, BATCH)),
+    [TASK, broken, TASK].map((task) => queues.run('t', task, BATCH)),
   )
   const passed = { value: { refusal: null } }
   expect(results).toMatchObject([passed, { reason: { kind: 'retry' } }, passed])

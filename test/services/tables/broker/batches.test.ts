@@ -125,7 +125,7 @@ describe('a batch across partitions', () => {
       const [a, b] = spread(t, 'k')
       await t.put(b, 'token')
       // The token moves after the check of `a` and before that of `b`.
-      const slow = must(t.replica(await t.leader(1), 1), 'A replica').lane
+      const slow = must(t.replica(await t.leader(1), 1), 'A replica').writeQueue
       const submit = slow.submit.bind(slow)
       slow.submit = async (proposal, attempt) => {
         slow.submit = submit
@@ -149,14 +149,14 @@ describe('a batch across partitions', () => {
         return { code: ErrorCode.INVALID_PRODUCER_EPOCH, message: null }
       }
       // A failed condition has no rows, and arrives in the turn of the lock.
-      const { lane } = must(t.replica(1), 'A replica')
-      const submit = lane.submit.bind(lane)
+      const { writeQueue } = must(t.replica(1), 'A replica')
+      const submit = writeQueue.submit.bind(writeQueue)
       let create: Promise<unknown> = Promise.resolve()
-      lane.submit = (proposal, attempt) => {
+      writeQueue.submit = (proposal, attempt) => {
         const changes = [put(a, 'x', { ifRevision: ABSENT })]
         const decided = { keys: [bytes(a)], isBlind: false, bytes: 0 }
         create = submit({ ...decided, decide: (state) => decide(changes, state) }, attempt)
-        lane.submit = submit
+        writeQueue.submit = submit
         return submit(proposal, attempt)
       }
       const writing = t.write([put(a, 'new'), put(b, 'new')])
@@ -177,12 +177,12 @@ describe('a batch across partitions', () => {
       async (t, c) => {
         const [a, b] = spread(t, 'k')
         await t.write([put(a, 'old'), put(b, 'old')], 3)
-        const { lane } = must(t.replica(2, 1), 'A replica')
-        const submit = lane.submit.bind(lane)
-        lane.submit = () => new Promise(() => undefined)
+        const { writeQueue } = must(t.replica(2, 1), 'A replica')
+        const submit = writeQueue.submit.bind(writeQueue)
+        writeQueue.submit = () => new Promise(() => undefined)
         void t.write([put(a, 'new'), put(b, 'new')], 3).catch(() => undefined)
         await c.until(() => isLocked(t, 0))
-        lane.submit = submit
+        writeQueue.submit = submit
         await c.machine(1).stop()
         let isRead = false
         const reading = t.get(a, { via: 2 }).finally(() => (isRead = true))

@@ -10,7 +10,10 @@ import { createClock } from '../../../../src/platform/clock.ts'
 import { folderFiles } from '../../../../src/platform/tables/files.ts'
 import { memoryFiles } from '../../../../src/platform/tables/sqlite.ts'
 import { startThread } from '../../../../src/platform/tables/thread.ts'
-import { IndexEngine, type HostLink } from '../../../../src/services/tables/core/index/engine.ts'
+import {
+  IndexEngine,
+  type HostConnection,
+} from '../../../../src/services/tables/core/index/engine.ts'
 import type { HOST_LIMITS } from '../../../../src/services/tables/core/index/host.ts'
 import type { Sql, SqlFiles, SqlFolder } from '../../../../src/services/tables/ports/sql.ts'
 import type { TableIndex, Update } from '../../../../src/services/tables/ports/table-index.ts'
@@ -256,7 +259,7 @@ test('keepOnly() deletes the closed indexes that are not listed', async () => {
 test('a dead thread restarts, and only an index that has lost updates is corrupt', async () => {
   const clock = manualClock()
   const errors: string[] = []
-  const links: HostLink[] = []
+  const links: HostConnection[] = []
   const plan = {
     entry: new URL('../../../../src/services/tables/thread.ts', import.meta.url),
     options: { files: { folder, bootId: 'boot', key: null }, limits: { commitMs: 1e6 } },
@@ -264,7 +267,7 @@ test('a dead thread restarts, and only an index that has lost updates is corrupt
   }
   const engine = new IndexEngine(clock, (...listeners) => {
     links.push(startThread(plan, ...listeners))
-    return links.at(-1) as HostLink
+    return links.at(-1) as HostConnection
   })
   const closed = await engine.open('kept')
   await closed.apply(puts(0, 5))

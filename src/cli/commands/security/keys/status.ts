@@ -36,7 +36,7 @@ export const statusCommand = (io: Io, tier: NonNullable<Services['tier']>): Comm
   new Command('status')
     .description('show which keys are still needed; reads the start of every object')
     .option(...KEY_FILE_OPTION)
-    .option('--store <url>', 'bucket or mirror to examine; repeatable', collect, [])
+    .option('--store <url>', 'primary or secondary store to examine; repeatable', collect, [])
     .option('--data-dir <dir>', 'data directory to examine; repeatable', collect, [])
     .option('--json', 'print JSON')
     .action(async (flags: Flags) => {

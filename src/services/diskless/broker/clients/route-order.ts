@@ -31,7 +31,7 @@ import { PlaceholderQueue } from './placeholder-queue.ts'
 /** The longest wait for older batches. It ends before the call does. */
 const DRAIN_MS = 2_000
 /** The pairs of client and partition that a broker remembers. */
-const LANES_MAX = 100_000
+const FLOWS_MAX = 100_000
 
 const encoder = new TextEncoder()
 /** The latest result of `clientOf` for each connection. */
@@ -59,7 +59,7 @@ export function mayFollow(last: Ticket | undefined, ticket: Ticket): boolean {
 }
 
 /** One client's batches for one partition on this broker. */
-interface Lane {
+interface Flow {
   stamp: number
   /** The route and the `absences` for which the other brokers were asked. */
   route: string | number | null
@@ -75,9 +75,9 @@ interface Pending extends Pick<BucketWrite, 'deadlineMs' | 'requester'>, Pick<Ti
 
 const rerouted = (): Promise<never> => Promise.reject(new RefusedPlaceholder('rerouted'))
 
-/** A lane with batches that have no result yet. */
+/** A flow with batches that have no result yet. */
 interface Busy {
-  readonly lane: Lane
+  readonly flow: Flow
   readonly pending: Map<Promise<unknown>, Pending>
   readonly queue: PlaceholderQueue
 }
@@ -90,13 +90,13 @@ export class RouteOrder {
   readonly #broker: Shared
   readonly #zones: Zones
   readonly #writer: Writer
-  readonly #lanes = new Cache<string, Lane>({ entriesMax: LANES_MAX })
-  /** The lanes that must not be evicted. */
+  readonly #flows = new Cache<string, Flow>({ entriesMax: FLOWS_MAX })
+  /** The flows that must not be evicted. */
   readonly #busy = new Map<string, Busy>()
   /** The newest stamp with which another broker has started a route, by `keyOf`. */
-  readonly #ended = new Cache<string, number>({ entriesMax: LANES_MAX })
+  readonly #ended = new Cache<string, number>({ entriesMax: FLOWS_MAX })
   /** The ticket with the newest stamp that this leader has admitted, by `keyOf`. */
-  readonly #admitted = new Cache<string, Ticket>({ entriesMax: LANES_MAX })
+  readonly #admitted = new Cache<string, Ticket>({ entriesMax: FLOWS_MAX })
   /** By diskless topic and partition, the last version in which this broker led. 0 is unknown. */
   readonly #ledUntil = new Map<string, Map<number, number>>()
   /** By topic, the last version in which it took plain batches. */
@@ -171,19 +171,19 @@ export class RouteOrder {
     const { deadlineMs, requester = null } = write
     const client = clientOf(sender)
     const key = keyOf(client, to)
-    const { lane, pending, queue } = this.#enter(key)
-    const { absences } = lane
+    const { flow, pending, queue } = this.#enter(key)
+    const { absences } = flow
     const route = this.#routeOf(sender, to)
-    let stamp = route.stamp === null ? null : (lane.stamp = Math.max(lane.stamp, route.stamp))
+    let stamp = route.stamp === null ? null : (flow.stamp = Math.max(flow.stamp, route.stamp))
     const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0 }
     const commit = (placeholder: Uint8Array): Promise<Placed> => {
       // The client may have heard of this broker's takeover before the broker did.
       const { name, stamp: latest } = stamp === null ? this.#routeOf(sender, to) : route
       stamp ??= latest
       if (stamp === null) return append(placeholder)
-      const hasWaited = lane.route !== name || lane.askedAt !== absences
-      lane.route = name
-      lane.askedAt = absences
+      const hasWaited = flow.route !== name || flow.askedAt !== absences
+      flow.route = name
+      flow.askedAt = absences
       if (hasWaited) this.#wait(queue, client, { ...to, stamp })
       // A later leader knows nothing of the batches that its predecessors have admitted.
       const ticket = { client, broker: this.#selfId, stamp, hasWaited, epochMax: route.epoch + 1 }
@@ -201,7 +201,7 @@ export class RouteOrder {
       pending.delete(ended)
       if (pending.size === 0) this.#busy.delete(key)
       if (!isRefusal(error, 'rerouted')) return
-      lane.absences++
+      flow.absences++
       // Brokers may disagree on who gets the real leaders. If this lasts, all are told again.
       this.#zones.cannotServe(sender, false, sender.connection.id)
     }
@@ -213,19 +213,19 @@ export class RouteOrder {
   #enter(key: string): Busy {
     const known = this.#busy.get(key)
     if (known !== undefined) return known
-    const lane = this.#lanes.get(key) ?? {
+    const flow = this.#flows.get(key) ?? {
       stamp: 0,
       route: null,
       askedAt: 0,
       absences: 0,
     }
-    const busy = { lane, pending: new Map(), queue: new PlaceholderQueue(this.#broker.ports.clock) }
-    this.#lanes.set(key, lane)
+    const busy = { flow, pending: new Map(), queue: new PlaceholderQueue(this.#broker.ports.clock) }
+    this.#flows.set(key, flow)
     this.#busy.set(key, busy)
     return busy
   }
 
-  /** Holds the lane's placeholders until the other brokers have ended their older routes. */
+  /** Holds the flow's placeholders until the other brokers have ended their older routes. */
   #wait(queue: PlaceholderQueue, client: number, end: RouteEnd): void {
     const { member, ports } = this.#broker
     const ask = async (ends: RouteEnd[]): Promise<unknown> => {
@@ -247,9 +247,9 @@ export class RouteOrder {
     const { clock } = this.#broker.ports
     const older = ends.flatMap((end) => {
       const key = keyOf(client, end)
-      const { lane = this.#lanes.peek(key), pending = [] } = this.#busy.get(key) ?? {}
+      const { flow = this.#flows.peek(key), pending = [] } = this.#busy.get(key) ?? {}
       this.#ended.set(key, Math.max(this.#ended.get(key) ?? 0, end.stamp))
-      if (lane !== undefined) lane.absences++
+      if (flow !== undefined) flow.absences++
       return [...pending].filter(
         ([, batch]) => batch.stamp <= end.stamp && !isAbandoned(batch, clock),
       )

@@ -2,7 +2,7 @@
 // from listings, so it also finds the packs of failed and late uploads.
 //
 // An order object goes once the archives in its store have all of its batches. Its packs stay as
-// long, so a mirror that lags can still be restored.
+// long, so a secondary store that lags can still be restored.
 import { assert } from '../../../../base/assert.ts'
 import * as mode from '../../../../cluster/decide/storage-mode.ts'
 import { partitionKey } from '../../../../base/partition-key.ts'

@@ -237,7 +237,7 @@ export class QueueGroup implements ModernGroup {
     return [...names].flatMap((name) => this.#host.topics.byName(name) ?? [])
   }
 
-  /** The subscribed topics, cut to the partitions that have state. */
+  /** The subscribed topics, limited to the partitions that have state. */
   #assignable(): KnownTopic[] {
     return this.#known(this.#subscribed())
       .map((topic) => ({ ...topic, partitions: this.stateTopics.readyCount(topic.topicId) }))

@@ -10,7 +10,7 @@ type Bound = boolean | number | bigint | Uint8Array
 /** Inclusive bounds. They are null if all values are null, and `unknown` if they have no order. */
 export type Bounds = readonly [Bound, Bound] | null | 'unknown'
 
-/** The length to which the bounds of texts and bytes are cut. */
+/** The length to which the bounds of texts and bytes are truncated. */
 export const BOUND_BYTES_MAX = 32
 
 const isBelow = (a: Bound, b: Bound): boolean =>

@@ -1,5 +1,6 @@
 // Copies the partitions of one link that this broker leads. It finds their leaders in the source
-// and assigns them to lanes. It needs no other broker, so records flow while the steward is away.
+// and assigns them to fetchers. It needs no other broker, so records flow while the steward is
+// away.
 import { errorName } from '../../../../base/error-codes.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { forEachConcurrent } from '../../../../flow/for-each.ts'
@@ -12,13 +13,13 @@ import type { LinkDeps } from '../context.ts'
 import { linkLoop } from '../loop.ts'
 import { At, SourceCluster } from '../source/cluster.ts'
 import { commit, orNull } from '../tasks.ts'
-import { Lane, type LaneOwner } from './lane.ts'
+import { Fetcher, type FetcherOwner } from './lane.ts'
 import { leaderNow, leaderOf } from './log.ts'
 import { Mirror, isLasting } from './mirror.ts'
 import { Throttle } from './throttle.ts'
 
-/** The lanes for each broker of the source. */
-const LANES = 4
+/** The fetchers for each broker of the source. */
+const FETCHERS = 4
 const PREPARING_MAX = 64
 /** The intervals between the searches for leaders, and between the attempts of a stopped mirror. */
 const REFRESH_MS = 2000
@@ -26,15 +27,15 @@ const UNASSIGNED_MS = 200
 const STOPPED_MS = 3000
 
 /** One revision of a link on one broker. */
-export class Copier implements LaneOwner {
+export class Copier implements FetcherOwner {
   readonly deps: LinkDeps
   readonly link: Link
   readonly source: SourceCluster
   readonly throttle: Throttle
   readonly mirrors = new Map<Partition, Mirror>()
   readonly #loop: Loop
-  readonly #lanes = new Map<string, Lane>()
-  readonly #assigned = new Map<Mirror, Lane>()
+  readonly #fetchers = new Map<string, Fetcher>()
+  readonly #assigned = new Map<Mirror, Fetcher>()
   #hasUnassigned = false
   #setback: { readonly cause: string; readonly atMs: number } | null = null
 
@@ -85,7 +86,7 @@ export class Copier implements LaneOwner {
 
   close(): void {
     this.#loop.stop()
-    for (const lane of this.#lanes.values()) lane.close()
+    for (const fetcher of this.#fetchers.values()) fetcher.close()
     this.source.close()
   }
 
@@ -186,25 +187,25 @@ export class Copier implements LaneOwner {
     )
     if (this.#loop.isClosed) return
     for (const [mirror, brokerId] of moves) this.#assign(mirror, brokerId)
-    for (const [key, lane] of this.#lanes) {
-      if (lane.mirrors.size > 0 || this.#hasUnassigned) continue
-      lane.close()
-      this.#lanes.delete(key)
+    for (const [key, fetcher] of this.#fetchers) {
+      if (fetcher.mirrors.size > 0 || this.#hasUnassigned) continue
+      fetcher.close()
+      this.#fetchers.delete(key)
     }
-    this.throttle.lanes = this.#lanes.size
+    this.throttle.fetchers = this.#fetchers.size
   }
 
   #assign(mirror: Mirror, brokerId: number): void {
     if (this.mirrors.get(mirror.leader) !== mirror) return
     if (!mirror.isPrepared) return this.setBack(mirror, null)
-    const sizeOf = (key: string): number => this.#lanes.get(key)?.mirrors.size ?? 0
-    const keys = Array.from({ length: LANES }, (_, at) => `${brokerId}/${at}`)
+    const sizeOf = (key: string): number => this.#fetchers.get(key)?.mirrors.size ?? 0
+    const keys = Array.from({ length: FETCHERS }, (_, at) => `${brokerId}/${at}`)
     const key = keys.reduce((least, other) => (sizeOf(other) < sizeOf(least) ? other : least))
-    const lane = this.#lanes.get(key) ?? new Lane(this, brokerId)
-    lane.add(mirror)
-    this.#assigned.set(mirror, lane)
-    if (!this.#lanes.has(key)) lane.start()
-    this.#lanes.set(key, lane)
+    const fetcher = this.#fetchers.get(key) ?? new Fetcher(this, brokerId)
+    fetcher.add(mirror)
+    this.#assigned.set(mirror, fetcher)
+    if (!this.#fetchers.has(key)) fetcher.start()
+    this.#fetchers.set(key, fetcher)
   }
 
   async #locate(

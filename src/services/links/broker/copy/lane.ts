@@ -1,8 +1,9 @@
 // Fetches some partitions from one broker of the source, on its own connection. A link has several
-// lanes for each broker, so that some transfer while others wait for the round trip or the disk.
+// fetchers for each broker, so that some transfer while others wait for the round trip or the disk.
 //
-// A lane holds one response at a time. It uses a fetch session (KIP-227), so that idle partitions
-// cost no bytes. A partition with an error leaves the lane, and the copier assigns it again.
+// A fetcher holds one response at a time. It uses a fetch session (KIP-227), so that idle
+// partitions cost no bytes. A partition with an error leaves the fetcher, and the copier assigns it
+// again.
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import { AT_ONCE, type Loop } from '../../../../flow/loop.ts'
@@ -26,18 +27,18 @@ const IDS_FROM = 13
 const WAIT_MS = 400
 const RELIEF_MS = 2
 
-/** The copier, as its lanes see it. */
-export interface LaneOwner extends Copying {
+/** The copier, as its fetchers see it. */
+export interface FetcherOwner extends Copying {
   readonly throttle: Throttle
-  /** Takes back a partition that has left the lane. */
+  /** Takes back a partition that has left the fetcher. */
   setBack(mirror: Mirror, cause: string | null): void
 }
 
 /** One connection with its partitions. */
-export class Lane {
+export class Fetcher {
   readonly mirrors = new Set<Mirror>()
   readonly #loop: Loop
-  readonly #owner: LaneOwner
+  readonly #owner: FetcherOwner
   readonly #brokerId: number
   #connection: BrokerConnection | null = null
   #session = { id: 0, epoch: 0 }
@@ -49,7 +50,7 @@ export class Lane {
   #byKey = new Map<string, Mirror>()
   #isChanged = true
 
-  constructor(owner: LaneOwner, brokerId: number) {
+  constructor(owner: FetcherOwner, brokerId: number) {
     this.#owner = owner
     this.#brokerId = brokerId
     this.#knowsPurges = owner.link.source.kind === 'stratalog'
@@ -86,7 +87,7 @@ export class Lane {
     if (this.mirrors.size === 1 && this.#loop.failures === 0) this.#loop.wake()
   }
 
-  /** Removes a partition. The lane appends to it no more. */
+  /** Removes a partition. The fetcher appends to it no more. */
   remove(mirror: Mirror): void {
     this.mirrors.delete(mirror)
     this.#sent.delete(mirror)

@@ -1,4 +1,4 @@
-// Limits the bandwidth and the memory of one link on one broker. A lane fetches first and pays
+// Limits the bandwidth and the memory of one link on one broker. A fetcher fetches first and pays
 // afterwards, so that a batch of any size passes.
 import { MiB } from '../../../../base/units.ts'
 import type { Clock } from '../../../../ports/clock.ts'
@@ -11,12 +11,12 @@ const BURST_MS = 250
 
 /** A token bucket. */
 export class Throttle {
-  /** This broker's share of the link's limit, and its number of lanes. */
+  /** This broker's share of the link's limit, and its number of fetchers. */
   bytesPerSecond = Infinity
-  lanes = 1
+  fetchers = 1
   readonly #clock: Clock
   readonly #received: Counter
-  /** The responses of all lanes together. */
+  /** The responses of all fetchers together. */
   readonly #memoryBytes: number
   #debtBytes = 0
   #paidMs: number
@@ -31,7 +31,7 @@ export class Throttle {
   /** The size of the next fetch. */
   get fetchBytes(): number {
     const allBytes = Math.min(this.bytesPerSecond, this.#memoryBytes)
-    return Math.ceil(Math.min(allBytes / Math.max(this.lanes, 1), FETCH_BYTES_MAX))
+    return Math.ceil(Math.min(allBytes / Math.max(this.fetchers, 1), FETCH_BYTES_MAX))
   }
 
   count(bytes: number): void {
@@ -39,7 +39,7 @@ export class Throttle {
     if (this.bytesPerSecond < Infinity) this.#debtBytes += bytes
   }
 
-  /** Returns 0 if a lane may fetch, or else the time after which it should ask again. */
+  /** Returns 0 if a fetcher may fetch, or else the time after which it should ask again. */
   waitMs(): number {
     if (this.bytesPerSecond === Infinity) return 0
     const nowMs = this.#clock.monotonicMs()

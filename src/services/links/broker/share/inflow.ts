@@ -1,5 +1,6 @@
 // One partition of a shared table, on its leader. It merges the committed records of the source's
-// partition through the table's lane. A merge can be repeated, so any checkpoint is a valid start.
+// partition through the table's write queue. A merge can be repeated, so any checkpoint is a valid
+// start.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { FormatError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
@@ -21,7 +22,7 @@ import type { LinkDeps } from '../context.ts'
 import { check } from '../source/cluster.ts'
 import { expected } from '../tasks.ts'
 
-/** The rows in the lane at a time. Clients need the rest of its room. */
+/** The rows in the write queue at a time. Clients need the rest of its room. */
 const ROWS_MAX = 500
 const BYTES_MAX = 4 * MiB
 /** A failure becomes a problem after this long. A failover of a leader ends sooner. */

@@ -160,7 +160,9 @@ export class SourceCluster {
     return this.at(address)
   }
 
-  /** Makes the next request go to another broker, because this one may be cut off from the rest. */
+  /**
+   * Makes the next request go to another broker, because this one may be isolated from the rest.
+   */
   distrust(): void {
     const brokers = [...this.#brokers.values()]
     this.#preferred = brokers[Math.floor(this.#crypto.random() * brokers.length)] ?? null

@@ -30,7 +30,7 @@ const SETTINGS = Object.entries({
 }).map(([name, value]) => ({ name, value: String(value) }))
 
 /** A topic with the records that it will lose. */
-export interface Cutting extends Linked {
+export interface Truncation extends Linked {
   readonly tails: readonly FoundTail[]
   readonly outcome: TopicOutcome
 }
@@ -44,14 +44,16 @@ interface Saving {
 
 const isWhole = ({ isExact, offset }: FoundTail): boolean => isExact && offset === 0
 
-/** Marks the topic with the records of one cutting. It stands in the place of a source's id. */
+/** Marks the topic with the records of one truncation. It stands in the place of a source's id. */
 const markOf = ({ topic, role }: Linked): string => `${topic.id}/${role.generation}`
 
 const summaryOf = ({ topicId, partition, end, records }: FoundTail): string =>
   [topicId, partition, end, records].join()
 
-/** Describes the cutting of a topic whose partitions have these ends, apart from their `tails`. */
-export function cuttingOf(
+/**
+ * Describes the truncation of a topic whose partitions have these ends, apart from their `tails`.
+ */
+export function truncationOf(
   image: ClusterImage,
   linked: Linked,
   {
@@ -59,7 +61,7 @@ export function cuttingOf(
     tails,
     word,
   }: { ends: readonly number[]; tails: readonly FoundTail[]; word: 'cut' | 'unmirrored' },
-): Cutting {
+): Truncation {
   const { name } = linked.topic
   const savedRecords = tails.reduce((sum, { records }) => sum + records, 0)
   const shortened = new Map(tails.map(({ partition, end }) => [partition, end]))
@@ -85,24 +87,27 @@ function freeName(image: ClusterImage, linked: Linked, word: string): string {
 }
 
 /** A sentence on the archived topics that lose records. Gateways let caches keep such ranges. */
-export const cacheWarnings = ({ settings }: LinkDeps, cuttings: readonly Cutting[]): string[] =>
+export const cacheWarnings = (
+  { settings }: LinkDeps,
+  truncations: readonly Truncation[],
+): string[] =>
   about(
     'If an HTTP cache stands before the gateways, purge it. It may hold removed records of',
-    cuttings.flatMap(({ topic, outcome }) =>
+    truncations.flatMap(({ topic, outcome }) =>
       outcome.savedRecords > 0 && settings.topic(topic.configs).isArchiving ? topic.name : [],
     ),
   )
 
 /**
- * Resolves once the records are durable, to conditions for the change that cuts them. If that
+ * Resolves once the records are durable, to conditions for the change that truncates them. If that
  * change is delayed until the next attempt has emptied their topics, it must fail.
  */
 export async function saveTails(
   deps: StewardDeps,
   { name, revision }: Link,
-  cuttings: readonly Cutting[],
+  truncations: readonly Truncation[],
 ): Promise<TopicChange[]> {
-  const losing = cuttings.flatMap((one) =>
+  const losing = truncations.flatMap((one) =>
     one.outcome.savedTo === null ? [] : { ...one, aside: one.outcome.savedTo },
   )
   if (losing.length === 0) return []

@@ -25,14 +25,14 @@ import type { TailRequest } from '../copy/endings.ts'
 import type { Write } from '../groups.ts'
 import { progressOf } from '../origin.ts'
 import { commit, commitAll, later } from '../tasks.ts'
-import { cacheWarnings, cuttingOf, saveTails, type Cutting } from './asides.ts'
+import { cacheWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
 import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
 
 /** The topics of a link with their ends, and the description for the user. */
 export interface CutoverPlan {
   readonly cutover: Cutover
-  readonly cuttings: readonly (Cutting & { readonly reports: readonly Report[] })[]
+  readonly truncations: readonly (Truncation & { readonly reports: readonly Report[] })[]
 }
 
 function reportsOf(all: Reports, { topic }: Linked): Report[] {
@@ -43,7 +43,9 @@ function reportsOf(all: Reports, { topic }: Linked): Report[] {
   })
 }
 
-/** Progress from before a reversal that the new source never had. The reversal cut its output. */
+/**
+ * Progress from before a reversal that the new source never had. The reversal removed its output.
+ */
 async function strayProgress(
   deps: StewardDeps,
   { cut, problems }: Tracker,
@@ -94,11 +96,15 @@ export async function planCutover(
     }),
   )
   const tails = Map.groupBy(await deps.endings.tails(requests), ({ topicId }) => topicId)
-  const cuttings = mirrors.map((mirror) => {
+  const truncations = mirrors.map((mirror) => {
     const ends = mirror.reports.map(({ end }) => end)
     return {
       ...mirror,
-      ...cuttingOf(image, mirror, { ends, tails: tails.get(mirror.topic.id) ?? [], word: 'cut' }),
+      ...truncationOf(image, mirror, {
+        ends,
+        tails: tails.get(mirror.topic.id) ?? [],
+        word: 'cut',
+      }),
     }
   })
   const status = statusOf(
@@ -122,7 +128,7 @@ export async function planCutover(
       shorter.map(({ topic }) => topic.name),
     ),
     ...commonWarnings(tracker, status),
-    ...cacheWarnings(deps, cuttings),
+    ...cacheWarnings(deps, truncations),
     ...about(
       'The source lacks offsets that these groups had here before the reversal, ' +
         'so they return to the first record',
@@ -145,19 +151,19 @@ export async function planCutover(
     ),
     ...about(
       'These topics lack older records that a group had yet to read',
-      lackingUnread(tracker, cuttings),
+      lackingUnread(tracker, truncations),
     ),
     ...about(
       'These tables stay writable in both clusters, and merge again once a new link shares them. ' +
         'A request that the source has already answered is a new write here',
       sharedBy(image, link).map(({ topic }) => topic.name),
     ),
-    ...(link.state === 'failing-over' ? failoverWarnings(tracker, link, cuttings) : []),
+    ...(link.state === 'failing-over' ? failoverWarnings(tracker, link, truncations) : []),
   ]
   const { lagRecords, lagSeconds } = status
-  const topics = cuttings.map(({ outcome }) => outcome)
+  const topics = truncations.map(({ outcome }) => outcome)
   return {
-    cuttings,
+    truncations,
     cutover: { cutMs: cut?.atMs ?? null, lagRecords, lagSeconds, topics, warnings },
   }
 }
@@ -188,10 +194,10 @@ function commonWarnings({ cut, keptGroups }: Tracker, { state, topics }: LinkSta
 }
 
 /** The topics that lack unread records which the source had at the cut. */
-function lackingUnread(tracker: Tracker, cuttings: CutoverPlan['cuttings']): string[] {
+function lackingUnread(tracker: Tracker, truncations: CutoverPlan['truncations']): string[] {
   const atCut = tracker.atCut()
   const readers = Map.groupBy(tracker.cut?.progress ?? [], ({ topic }) => topic)
-  return cuttings.flatMap((one) => {
+  return truncations.flatMap((one) => {
     const positions = atCut(one)
     const isMissed = ({ partition: at, offset: next }: Progress): boolean =>
       Math.max(next, positions?.[at]?.start ?? 0) <
@@ -203,11 +209,11 @@ function lackingUnread(tracker: Tracker, cuttings: CutoverPlan['cuttings']): str
 function failoverWarnings(
   tracker: Tracker,
   { options }: Link,
-  cuttings: CutoverPlan['cuttings'],
+  truncations: CutoverPlan['truncations'],
 ): string[] {
   const atCut = tracker.atCut()
-  const where = (holds: (cutting: (typeof cuttings)[number]) => boolean): string[] =>
-    cuttings.filter(holds).map(({ topic }) => topic.name)
+  const where = (holds: (truncation: (typeof truncations)[number]) => boolean): string[] =>
+    truncations.filter(holds).map(({ topic }) => topic.name)
   const transactional = where(({ reports }) =>
     reports.some(({ hasMarkers, stable, end }) => hasMarkers || stable < end),
   )
@@ -250,18 +256,18 @@ export async function freeze(deps: StewardDeps, tracker: Tracker, link: Link): P
   const all = await tracker.poll(link)
   if ([...all.values()].flat().some((report) => report?.isSettled === false))
     throw later('A mirror waits for its replicas')
-  const { cutover, cuttings } = await planCutover(deps, tracker, link, all)
-  const saved = await saveTails(deps, link, cuttings)
+  const { cutover, truncations } = await planCutover(deps, tracker, link, all)
+  const saved = await saveTails(deps, link, truncations)
   const atCut = tracker.atCut()
-  const topics = cuttings.map((cutting) => {
+  const topics = truncations.map((truncation) => {
     const {
       topic,
       role: before,
       tails,
       reports,
       outcome: { ends },
-    } = cutting
-    const positions = atCut(cutting)
+    } = truncation
+    const positions = atCut(truncation)
     const isWhole =
       link.state === 'finishing' &&
       !tracker.problems.has(topic.name) &&

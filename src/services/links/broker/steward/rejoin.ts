@@ -17,13 +17,13 @@ import type { LinkDeps } from '../context.ts'
 import type { Endings, FoundTail, TailRequest } from '../copy/endings.ts'
 import { At, type SourceCluster } from '../source/cluster.ts'
 import { commitAll, later, orNull } from '../tasks.ts'
-import { cacheWarnings, cuttingOf, saveTails, type Cutting } from './asides.ts'
+import { cacheWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
 import type { StewardDeps } from './tracker.ts'
 
 type Deps = LinkDeps & { readonly endings: Endings }
 
 /** The plan for one topic. */
-interface Planned extends Cutting, Rejoin {
+interface Planned extends Truncation, Rejoin {
   /** Why the topic is saved whole and copied anew, or null. */
   readonly renewal: string | null
   readonly settings: Rejoined
@@ -126,7 +126,7 @@ async function planOne(
   }
   return {
     ...rejoin,
-    ...cuttingOf(image, { topic, role }, { ends: parting.ends, tails, word: 'unmirrored' }),
+    ...truncationOf(image, { topic, role }, { ends: parting.ends, tails, word: 'unmirrored' }),
     renewal,
     settings: rejoinedSettings(here, source),
   }

@@ -267,7 +267,7 @@ export class Watcher {
       )
     const atMs = ports.clock.wallMs()
     const moment = await this.#survey.moment(Object.fromEntries(needed))
-    // A failover must not cut a mirror by the positions of a source that lacks its records.
+    // A failover must not truncate a mirror by the positions of a source that lacks its records.
     const { kept } = this.#lister.withoutOwn(moment.topics)
     const topics = new Map(kept.map((topic) => [topic.name, topic]))
     for (const { topic, role } of mirrors) {

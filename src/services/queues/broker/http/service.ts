@@ -64,7 +64,7 @@ export class HttpQueues implements Queues {
     const received = await receive.run().finally(() => this.#receives--)
     if (received.records.length > 0 || member.hasLease) return received
     // The queue may only look empty from here.
-    throw new OperatingError('retry', 'This broker is cut off from the cluster: try another one')
+    throw new OperatingError('retry', 'This broker is isolated from the cluster: try another one')
   }
 
   async settle(queue: QueueCall, settlements: readonly Settlement[]): Promise<QueueOutcome[]> {

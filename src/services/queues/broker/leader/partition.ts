@@ -84,7 +84,7 @@ const withDue = (batches: readonly StateBatch[], convert: (ms: number) => number
     return job && job.dueMs > 0 ? { ...batch, job: { ...job, dueMs: convert(job.dueMs) } } : batch
   })
 
-/** Cuts an offer at an offset. */
+/** Ends an offer at an offset. */
 const below = (end: number, offer: Offer): Offer =>
   offer.to <= end
     ? offer
@@ -347,7 +347,7 @@ export class QueuePartition {
     }
   }
 
-  /** A broker that is cut off may have a successor, at which its records were acknowledged. */
+  /** A broker that is isolated may have a successor, at which its records were acknowledged. */
   #isConfirmed({ leader }: Active): boolean {
     const { member, ports, supervisor } = this.#deps
     const nowMs = ports.clock.monotonicMs()

@@ -14,7 +14,7 @@ import type { Origins } from '../../ports/origins.ts'
 import type { Encoding } from '../../ports/payloads.ts'
 import type { RegisteredSchema } from '../../ports/schemas.ts'
 import { Known, type KnownDeps } from './known.ts'
-import { Lanes } from './lanes.ts'
+import { TaskQueues } from './lanes.ts'
 import {
   TASK_SCHEMAS_LENGTH_MAX,
   lengthOf,
@@ -60,12 +60,12 @@ const subjectOf = (strategy: SubjectStrategy, topic: string, part: Part, name: s
 /** Validates, encodes and decodes batches. It throws `retry` if it lacks the registry. */
 export class PayloadService {
   readonly #deps: PayloadDeps
-  readonly #lanes: Lanes
+  readonly #queues: TaskQueues
   #known: Known
 
   constructor(deps: PayloadDeps) {
     this.#deps = deps
-    this.#lanes = new Lanes(deps.run, deps.background)
+    this.#queues = new TaskQueues(deps.run, deps.background)
     this.#known = new Known(deps, 0)
   }
 
@@ -197,7 +197,7 @@ export class PayloadService {
   async #run(topic: string, task: Task, bytes: Uint8Array): Promise<Outcome> {
     const schemas = new Map(task.schemas)
     for (;;) {
-      const outcome = await this.#lanes.run(topic, { ...task, schemas }, bytes)
+      const outcome = await this.#queues.run(topic, { ...task, schemas }, bytes)
       if (outcome.missing.length === 0) return outcome
       let length = 0
       for (const key of outcome.missing) {

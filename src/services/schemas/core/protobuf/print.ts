@@ -163,7 +163,7 @@ class Printer {
     this.#line('}')
   }
 
-  /** Returns the shortest name that `scope` resolves to the type. A package is never cut. */
+  /** Returns the shortest name that `scope` resolves to the type. A package is never shortened. */
   #name(fullName: string, scope: string): string {
     if (this.#isNormal) return `.${fullName}`
     const owner = this.#schema.files.get(fullName)?.package ?? ''

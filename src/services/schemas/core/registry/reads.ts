@@ -1,5 +1,5 @@
 // The GET routes of the registry. Lists are complete here. The broker that the client asked removes
-// what the client may not see, and then cuts out the page.
+// what the client may not see, and then selects the page.
 import {
   GLOBAL_CONTEXT,
   contextName,

@@ -1,5 +1,6 @@
 // The two things that a batch across partitions asks of a partition's leader. Both go through its
-// lane, so they are ordered with all other writes and wait for the locks of other transactions.
+// write queue, so they are ordered with all other writes and wait for the locks of other
+// transactions.
 import { PRODUCE_VERSION } from '../../../../broker/append/admission.ts'
 import { buildBatch } from '../../../../record/builder.ts'
 import type { Field } from '../../../../wire/schema.ts'
@@ -85,7 +86,7 @@ export class BatchSteps {
   }
 
   async #lockHere(
-    { lane, replica }: TableReplica,
+    { writeQueue, replica }: TableReplica,
     request: Changes & Session,
     attempt: Attempt,
   ): Promise<Written> {
@@ -95,7 +96,7 @@ export class BatchSteps {
     const options = { producerId, producerEpoch, baseSequence: 0, transactional: true }
     const empty = buildBatch([], { ...options, lastOffsetDelta: 0 }, ports)
     await transactions.prepare(openLeader(replica), empty, id, PRODUCE_VERSION)
-    return lane.submit(
+    return writeQueue.submit(
       {
         keys: changes.map(({ key }) => key),
         isBlind: false,
@@ -108,9 +109,13 @@ export class BatchSteps {
   }
 }
 
-function checkHere({ lane }: TableReplica, request: Changes, attempt: Attempt): Promise<Verdict> {
+function checkHere(
+  { writeQueue }: TableReplica,
+  request: Changes,
+  attempt: Attempt,
+): Promise<Verdict> {
   const changes = request.changes.map(fields.unpackChange)
-  return lane.submit(
+  return writeQueue.submit(
     {
       keys: changes.map(({ key }) => key),
       isBlind: false,

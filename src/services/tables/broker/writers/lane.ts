@@ -1,4 +1,5 @@
-// The leader's writes to one partition. The lane decides them in groups and in arrival order:
+// The leader's writes to one partition. The write queue decides them in groups and in arrival
+// order:
 //
 //   one read of the index ▶ the log beyond the index ▶ decide ▶ one batch ▶ one commit
 //
@@ -45,7 +46,7 @@ const COMMIT_MS = 10_000
 export interface Proposal<T> {
   /** `Situation.rows` has one item for each. */
   readonly keys: readonly Uint8Array[]
-  /** Whether `decide` ignores the rows. The lane then need not read them. */
+  /** Whether `decide` ignores the rows. The write queue then need not read them. */
   readonly isBlind: boolean
   /** The memory that the proposal holds. */
   readonly bytes: number
@@ -57,8 +58,8 @@ export interface Proposal<T> {
   readonly batch?: Origin & { readonly options: BatchOptions }
 }
 
-/** The parts of a replica that its lane uses. */
-export interface LaneParts {
+/** The parts of a replica that its write queue uses. */
+export interface WriteQueueParts {
   readonly replica: Replica
   readonly applier: Applier
   readonly barrier: Barrier
@@ -80,15 +81,15 @@ interface Group {
 }
 
 /** Orders and decides the writes of one replica while it leads. */
-export class Lane {
+export class WriteQueue {
   readonly #deps: ApplierDeps
-  readonly #parts: LaneParts
+  readonly #parts: WriteQueueParts
   #queue: Write[] = []
   #count = 0
   #bytes = 0
   #isRunning = false
 
-  constructor(deps: ApplierDeps, parts: LaneParts) {
+  constructor(deps: ApplierDeps, parts: WriteQueueParts) {
     this.#deps = deps
     this.#parts = parts
   }

@@ -131,7 +131,7 @@ function writeHere(held: TableReplica, request: OnceRequest, attempt: Attempt): 
   const sentMs = request.sentMs < 0 ? undefined : request.sentMs
   const options = { producerId: request.producerId, producerEpoch: 0, baseSequence: 0 }
   const batch = { ...options, lastOffsetDelta: 0, transactional: false, maxTimestamp: -1 }
-  return held.lane.submit<Appended>(
+  return held.writeQueue.submit<Appended>(
     {
       keys: [change.key],
       isBlind: acceptedMs === undefined && isBlind([change], held.table),

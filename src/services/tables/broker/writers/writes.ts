@@ -1,4 +1,5 @@
-// Atomic lists of changes. The changes of one partition are one proposal to its leader's lane.
+// Atomic lists of changes. The changes of one partition are one proposal to its leader's write
+// queue.
 import { OperatingError, asError } from '../../../../base/errors.ts'
 import { NO_CONFIGS } from '../../../../cluster/image.ts'
 import { formerIds } from '../../../../cluster/successors.ts'
@@ -49,9 +50,9 @@ export class Writes {
       ],
       response: fields.WRITTEN,
       sizes: { request: ({ changes }) => fields.bytesOf(changes), response: fields.writtenBytes },
-      run({ lane, table }, request, attempt) {
+      run({ writeQueue, table }, request, attempt) {
         const changes = request.changes.map(fields.unpackChange)
-        return lane.submit(
+        return writeQueue.submit(
           {
             keys: changes.map(({ key }) => key),
             isBlind: isBlind(changes, table),

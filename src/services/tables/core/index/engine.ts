@@ -17,7 +17,7 @@ const CALL_BYTES = 2 * KiB
 const RESTART_MS = 1000
 
 /** The way to a running host. */
-export interface HostLink {
+export interface HostConnection {
   readonly post: Post<Call>
   close(): Promise<unknown>
 }
@@ -26,7 +26,7 @@ export interface HostLink {
 export type StartHost = (
   onReplies: (replies: readonly Reply[]) => void,
   onDeath: (cause: unknown) => void,
-) => HostLink
+) => HostConnection
 
 /** What a new host must know of an open index. */
 interface Opened {
@@ -55,7 +55,7 @@ export class IndexEngine implements TableEngine {
   readonly #start: StartHost
   readonly #opened = new Map<string, Opened>()
   readonly #waiting = new Map<number, Waiting>()
-  #link: HostLink | null = null
+  #connection: HostConnection | null = null
   #calls: Call[] = []
   #transfer: ArrayBuffer[] = []
   #queuedBytes = 0
@@ -91,9 +91,9 @@ export class IndexEngine implements TableEngine {
 
   /** A failure leaves the files as a crash would. */
   async #close(): Promise<void> {
-    if (this.#link === null) return
+    if (this.#connection === null) return
     await this.#send(null, 'close', []).catch(() => undefined)
-    await this.#link?.close()
+    await this.#connection?.close()
   }
 
   #index(opened: Opened): TableIndex {
@@ -143,7 +143,7 @@ export class IndexEngine implements TableEngine {
       },
       close: async () => {
         if (this.#opened.get(opened.name) !== opened) return
-        const closing = this.#link && this.#send(opened, 'close', [])
+        const closing = this.#connection && this.#send(opened, 'close', [])
         this.#opened.delete(opened.name)
         await closing?.catch(() => undefined)
       },
@@ -153,10 +153,10 @@ export class IndexEngine implements TableEngine {
   #send<Value>(opened: Opened | null, method: string, values: unknown[], size = 0): Promise<Value> {
     const isClosed = opened !== null && this.#opened.get(opened.name) !== opened
     if (isClosed || this.#closing !== null) return Promise.reject(closed())
-    if (this.#link === null && this.#clock.monotonicMs() < this.#startMs) {
+    if (this.#connection === null && this.#clock.monotonicMs() < this.#startMs) {
       return Promise.reject(new OperatingError('retry', 'The thread of the tables is restarting'))
     }
-    if (this.#link === null) this.#connect()
+    if (this.#connection === null) this.#connect()
     const call = this.#enqueue(opened, method, values)
     const bytes = CALL_BYTES + size
     this.#queuedBytes += bytes
@@ -173,16 +173,16 @@ export class IndexEngine implements TableEngine {
       const [calls, transfer] = [this.#calls, this.#transfer]
       this.#calls = []
       this.#transfer = []
-      if (calls.length > 0) this.#link?.post(calls, transfer)
+      if (calls.length > 0) this.#connection?.post(calls, transfer)
     })
     return call
   }
 
   #connect(): void {
-    this.#link = this.#start(
+    this.#connection = this.#start(
       (replies) => replies.forEach((reply) => this.#settle(reply)),
       (cause) => {
-        this.#link = null
+        this.#connection = null
         this.#startMs = this.#clock.monotonicMs() + RESTART_MS
         this.#calls = []
         this.#transfer = []

@@ -44,7 +44,7 @@ export interface SecondaryState extends IndexSpec {
   keysBuilt: number
   /** Whether a key has ever had several terms. */
   hasLists: boolean
-  /** Absent if an earlier release has built the index, which cut long lists of terms. */
+  /** Absent if an earlier release has built the index, which truncated long lists of terms. */
   isUncut?: true
 }
 

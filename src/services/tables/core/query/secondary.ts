@@ -18,7 +18,7 @@ export type TermEntry = readonly [id: number, term: Uint8Array]
 /** The most entries that a step writes, besides those of its last key. */
 const STEP_ENTRIES = 512
 /** Earlier releases kept only this many terms of a key. */
-const CUT_TERMS = 256
+const TRUNCATED_TERMS = 256
 
 /** The secondary indexes of an open database. */
 export class Secondary {
@@ -58,7 +58,7 @@ export class Secondary {
     const index = this.find(spec)
     if (index === undefined || index.isUncut) return index
     const longest = 'SELECT 1 FROM terms WHERE +id = ? GROUP BY key HAVING count(*) >= ? LIMIT 1'
-    if (index.hasLists && this.#rows.sql.get(longest, index.id, CUT_TERMS)) return undefined
+    if (index.hasLists && this.#rows.sql.get(longest, index.id, TRUNCATED_TERMS)) return undefined
     index.isUncut = true
     return index
   }

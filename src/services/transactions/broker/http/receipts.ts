@@ -5,16 +5,17 @@
 // no response. Lookups wait until a read_committed read has passed these offsets.
 //
 // A receipt has the transaction's key, and the JSON [digest, [topic, partition, base, end]…].
-// A fifth number is the topic's generation. A reversal cuts records but not their receipts, so one
-// of an earlier generation is void until a link has copied it back from the new source. That source
-// may be lost first, so a retry also looks for the records of a void receipt in their topics.
+// A fifth number is the topic's generation. A reversal truncates records but not their receipts, so
+// one of an earlier generation is void until a link has copied it back from the new source. That
+// source may be lost first, so a retry also looks for the records of a void receipt in their
+// topics.
 import { Cache } from '../../../../base/collections/cache.ts'
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
-import { mayBeCut } from '../../../../cluster/links/retries.ts'
+import { mayBeTruncated } from '../../../../cluster/links/retries.ts'
 import { DECOMPRESSED_MAX } from '../../../../log/compaction/filter.ts'
 import { UNCOMMITTED, type Place } from '../../../../ports/upstream.ts'
 import { inTransaction, type NewRecord } from '../../../../record/builder.ts'
@@ -42,7 +43,9 @@ export interface KeyedReceipt extends Receipt {
   readonly key: string
 }
 
-/** The generation of a copied receipt. Its records are shared history, which no reversal cuts. */
+/**
+ * The generation of a copied receipt. Its records are shared history, which no reversal truncates.
+ */
 const COPIED = 2 ** 31
 
 type Stored = [digest: string, ...ranges: [string, number, number, number, number?][]]
@@ -63,7 +66,7 @@ export function receiptOf(image: ClusterImage, text: string): Receipt | null {
   const [digest, ...stored] = JSON.parse(text) as Stored
   const ranges: PlacedRange[] = []
   for (const [topic, partition, baseOffset, endOffset, generation = 0] of stored) {
-    if (mayBeCut(image, { topic, partition, generation })) return null
+    if (mayBeTruncated(image, { topic, partition, generation })) return null
     ranges.push({ topic, partition, baseOffset, endOffset })
   }
   return { digest, ranges }
@@ -118,7 +121,7 @@ export class Receipts {
       return { topic, partition, baseOffset, endOffset }
     })
     for (const [at, [topic, partition, baseOffset, , generation = 0]] of stored.entries()) {
-      if (!mayBeCut(this.#deps.member.image(), { topic, partition, generation })) continue
+      if (!mayBeTruncated(this.#deps.member.image(), { topic, partition, generation })) continue
       // The ranges of one partition have the order of its batches.
       const isHere = (one: Place): boolean => one.topic === topic && one.partition === partition
       const sent = batches.filter(isHere)[ranges.slice(0, at).filter(isHere).length]
