@@ -19,7 +19,7 @@ import { ARCHIVE_UPSTREAM_LIMITS, ArchiveUpstream } from './bucket/archive-upstr
 import { blockMemory } from './bucket/block-memory.ts'
 import { TopicDirectory } from './bucket/directory.ts'
 import type { BucketPorts } from './bucket/head-cache.ts'
-import { FailoverInbox } from './bucket/mirrored-inbox.ts'
+import { FailoverInbox } from './bucket/failover-inbox.ts'
 import { StoresInUse } from './bucket/stores-in-use.ts'
 import { TieredUpstream } from './bucket/tiered-upstream.ts'
 import { withSharedCache } from './bucket/shared-blocks.ts'

@@ -22,7 +22,7 @@ const SEEDS = /\b[A-Z]+_SEEDS\b/
 /** Other files that take several seconds each. */
 export const SLOW: readonly string[] = [
   ...['archived-prefix', 'cold-reader', 'damaged-files', 'directed', 'disk-cache', 'eviction'],
-  ...['no-effect', 'restart-scenarios', 'skip', 'mirror/cluster', 'mirrors', 'docs/types'],
+  ...['no-effect', 'restart-scenarios', 'skip', 'secondary/cluster', 'mirrors', 'docs/types'],
   ...['restore/restore', 'restore/return', 'histories/histories', 'moves/closing', 'moves/moves'],
   ...['authorization/matrix', 'diskless/restore', 'iceberg/lifecycle', 'iceberg/versions'],
   'store/retrying',

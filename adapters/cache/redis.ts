@@ -12,7 +12,7 @@ import {
   type SharedBlocks,
   type SharedQuotas,
 } from '../../src/ports/shared-cache.ts'
-import { RedisConnection, type RedisPorts, type RedisAddress } from './redis-link.ts'
+import { RedisConnection, type RedisPorts, type RedisAddress } from './redis-connection.ts'
 
 const BLOCK_TTL_S = 3_600
 /** Maximum block writes in flight. Further blocks are not cached. */

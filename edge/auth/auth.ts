@@ -10,7 +10,7 @@ import { unauthenticated } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { holderOf } from './delegation.ts'
 import type { ClusterIssuers, JwtIssuers } from './jwt.ts'
-import type { UrlSigner } from './links.ts'
+import type { UrlSigner } from './signed-urls.ts'
 import type { Principal } from './permissions.ts'
 import { isStreamToken, type StreamTokens } from './stream-tokens.ts'
 

@@ -11,7 +11,7 @@ import { isOvertakenByPurge } from './core/purge.ts'
 import { sendRecords, sendStarts } from './core/sender.ts'
 import type { Core, Frozen, Stream } from './core/state.ts'
 import type { ReplicaHost } from './host.ts'
-import type { Channel, Source } from './transport/link.ts'
+import type { Channel, Source } from './transport/channel.ts'
 import type { Sleeper } from './transport/pacing.ts'
 
 /** Bytes that one stream may send before the others get their turn. */

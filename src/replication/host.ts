@@ -12,7 +12,7 @@ import type { Assignment } from './core/state.ts'
 import type { IncompleteReplicas } from './incomplete.ts'
 import type { ReplicationMetrics } from './metrics.ts'
 import type { RemoteBatches } from './read/remote-batches.ts'
-import type { Channels } from './transport/links.ts'
+import type { Channels } from './transport/channels.ts'
 import type { Pacing } from './transport/pacing.ts'
 
 /** A partition's assignment and the state that the administrator wants it to reach. */

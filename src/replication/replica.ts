@@ -23,7 +23,7 @@ import type { TopicRules } from './partition.ts'
 import { PartitionView } from './read/partition-view.ts'
 import { ReplicaLog } from './replica-log.ts'
 import { isSeeded } from './repair/seed.ts'
-import type { ConnectedEndpoint } from './transport/links.ts'
+import type { ConnectedEndpoint } from './transport/channels.ts'
 
 const ARCHIVE_WAIT_MS = 100
 const ARCHIVE_WAITS_MAX = 20

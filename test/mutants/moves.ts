@@ -38,7 +38,7 @@ export const MOVE_MUTANTS: Readonly<Record<string, Mutant>> = {
   ),
   'gateway-keeps-retired-key': bug('tier/encryption/closure', 'this.#namedKeyId ?? '),
   'copy-never-promoted': bug(
-    'tier/mirror/promote-copy',
+    'tier/secondary/promote-copy',
     'copy.isCopy && isComplete',
     'false && isComplete',
   ),

@@ -1,6 +1,6 @@
 // Brokers' PeerNetworks on the simulated network, with their log lines. Broker N is on host bN.
 import { Prng } from '../../src/base/prng.ts'
-import type { PeerNetworkOptions } from '../../src/peer/link-set.ts'
+import type { PeerNetworkOptions } from '../../src/peer/channel-set.ts'
 import { PeerNetwork } from '../../src/peer/peer-network.ts'
 import type { PeerMethod } from '../../src/peer/calls.ts'
 import type { CloseCause, OpenChannel, PeerChannel } from '../../src/peer/peers.ts'

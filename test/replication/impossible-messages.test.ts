@@ -2,7 +2,7 @@
 // assertion, which would halt the broker.
 import { expect, test, vi } from 'vitest'
 import type { Message } from '../../src/replication/core/messages.ts'
-import { Channel } from '../../src/replication/transport/link.ts'
+import { Channel } from '../../src/replication/transport/channel.ts'
 import { SimCluster } from '../simulator/cluster.ts'
 
 type Forgery = readonly [kind: Message['kind'], fields: object]

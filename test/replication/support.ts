@@ -9,7 +9,7 @@ import type { Leader } from '../../src/replication/leader.ts'
 import type { TopicRules } from '../../src/replication/partition.ts'
 import { replicationMetrics } from '../../src/replication/metrics.ts'
 import { Replica } from '../../src/replication/replica.ts'
-import { Channels } from '../../src/replication/transport/links.ts'
+import { Channels } from '../../src/replication/transport/channels.ts'
 import { Pacing } from '../../src/replication/transport/pacing.ts'
 import { tools } from '../record/support.ts'
 

@@ -25,7 +25,7 @@ const BOUNDARIES: Readonly<Record<string, readonly string[]>> = {
   'src/process/runtime/sqlite.ts': ['faultOf'],
   'src/services/iceberg/commands/sql/engine.ts': ['isAbsent'],
   // Stores and libraries
-  'adapters/cache/redis-link.ts': ['reasonOf'],
+  'adapters/cache/redis-connection.ts': ['reasonOf'],
   'adapters/object-store/gcs/api.ts': ['gcsFailure'],
   'adapters/object-store/r2.ts': ['mapError'],
   'adapters/object-store/s3.ts': ['mapErrors'],

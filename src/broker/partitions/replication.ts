@@ -20,7 +20,7 @@ import { replicationMetrics, type ReplicationMetrics } from '../../replication/m
 import type { RemoteBatches } from '../../replication/read/remote-batches.ts'
 import { Repairer } from '../../replication/repair/repairer.ts'
 import type { Replica } from '../../replication/replica.ts'
-import { Channels } from '../../replication/transport/links.ts'
+import { Channels } from '../../replication/transport/channels.ts'
 import { Pacing } from '../../replication/transport/pacing.ts'
 import type { ArchiveCopy } from '../../tier/compacted/archive-copy.ts'
 import type { PartitionTier } from '../../tier/partition-tier.ts'

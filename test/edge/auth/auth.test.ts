@@ -14,7 +14,7 @@ import { ApiKeys } from '../../../edge/auth/api-keys.ts'
 import { Auth, type RequestCredentials } from '../../../edge/auth/auth.ts'
 import { JwtIssuers } from '../../../edge/auth/jwt.ts'
 import { hasRight } from '../../../edge/auth/needs.ts'
-import { UrlSigner } from '../../../edge/auth/links.ts'
+import { UrlSigner } from '../../../edge/auth/signed-urls.ts'
 import {
   isGranted,
   parseGrant,

@@ -1,7 +1,7 @@
 // Access over time: delegated credentials, open streams, quotas and the audit log, at a broker's
 // own gateway, a standalone one and a Worker.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { UrlSigner } from '../../../edge/auth/links.ts'
+import { UrlSigner } from '../../../edge/auth/signed-urls.ts'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
 import { encodeAssertion } from '../../../edge/policy/messages.ts'

@@ -9,7 +9,7 @@ import { ManifestRecovery, type RecoveryPlan } from '../../../src/tier/repair/re
 import { tools } from '../../record/support.ts'
 import type { SimBucket } from '../../sim/object-store.ts'
 import { TierFixture, endBeds } from '../fixture.ts'
-import { manifestIn, segmentsIn } from '../mirror/inspect.ts'
+import { manifestIn, segmentsIn } from '../secondary/inspect.ts'
 import { seeded } from '../support.ts'
 
 afterEach(endBeds)

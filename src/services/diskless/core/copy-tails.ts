@@ -12,7 +12,7 @@ import { deleteKeys, listAll } from '../../../tier/bucket/bulk-operations.ts'
 import { PACKS_PREFIX, headKey } from '../../../tier/keys.ts'
 import { readHead } from '../../../tier/manifest/head.ts'
 import { archiveEnd } from '../../../tier/manifest/manifest.ts'
-import { sizesIn, type StorePair } from '../../../tier/mirror/copy-objects.ts'
+import { sizesIn, type StorePair } from '../../../tier/secondary/copy-objects.ts'
 import { batchesIn, decodeOrder, listOrders, packsIn, type OrderName, type Piece } from './order.ts'
 import { eraInKey, isWholePack, packKey, packsPrefix } from './pack.ts'
 

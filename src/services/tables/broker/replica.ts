@@ -20,7 +20,7 @@ import type { Found, IndexSettings, Row, TableIndex } from '../ports/table-index
 import { Applier, type ApplierDeps } from './applier.ts'
 import { Barrier, notLeading } from './barrier.ts'
 import { timeUp, type Attempt } from './context.ts'
-import { WriteQueue } from './writers/lane.ts'
+import { WriteQueue } from './writers/write-queue.ts'
 
 /** The most keys that one write expires. */
 const EXPIRED_KEYS_MAX = 500

@@ -13,7 +13,7 @@ import { notLeading } from './barrier.ts'
 import { ignoreExpected, tableOf, type TablesDeps } from './context.ts'
 import type { TableMetrics } from './metrics.ts'
 import { TableReplica } from './replica.ts'
-import { LAG_MAX } from './writers/lane.ts'
+import { LAG_MAX } from './writers/write-queue.ts'
 
 /** The interval at which leaders delete expired keys. */
 const TICK_MS = 1000

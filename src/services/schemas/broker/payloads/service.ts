@@ -14,7 +14,7 @@ import type { Origins } from '../../ports/origins.ts'
 import type { Encoding } from '../../ports/payloads.ts'
 import type { RegisteredSchema } from '../../ports/schemas.ts'
 import { Known, type KnownDeps } from './known.ts'
-import { TaskQueues } from './lanes.ts'
+import { TaskQueues } from './task-queues.ts'
 import {
   TASK_SCHEMAS_LENGTH_MAX,
   lengthOf,

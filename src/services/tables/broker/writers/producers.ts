@@ -15,7 +15,7 @@ import type { TablesDeps } from '../context.ts'
 import type { TableReplica } from '../replica.ts'
 import type { TableReplicas } from '../replicas.ts'
 import { Backdating } from './backdating.ts'
-import { LAG_MAX } from './lane.ts'
+import { LAG_MAX } from './write-queue.ts'
 
 /** The longest wait for the index, and the time for which batches pass after it. */
 const WAIT_MS = 1000

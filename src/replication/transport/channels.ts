@@ -4,7 +4,7 @@ import type { PartitionIdentity } from '../../log/store/log-host.ts'
 import { partitionDirectory } from '../../log/store/log-host.ts'
 import type { ChannelHandler, PeerChannel, Peers } from '../../peer/peers.ts'
 import type { Cancel } from '../../ports/clock.ts'
-import { Channel, type Endpoint, type ChannelHost } from './link.ts'
+import { Channel, type Endpoint, type ChannelHost } from './channel.ts'
 
 /** A local replica that is told when channels open and close. */
 export interface ConnectedEndpoint extends Endpoint {

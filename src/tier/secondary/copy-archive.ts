@@ -12,7 +12,7 @@ import { ArchiveReplica } from '../archive-replica.ts'
 import type { SecondaryContext } from '../tier-context.ts'
 import { preclaimedStore } from '../tier-store.ts'
 import { PartMemory } from '../upload/part-memory.ts'
-import { Secondary, type SecondaryDeps } from './mirror.ts'
+import { Secondary, type SecondaryDeps } from './secondary.ts'
 import { RepairQueue } from './repair.ts'
 
 /** Dependencies of `copyArchive`. */

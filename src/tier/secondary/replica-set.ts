@@ -24,7 +24,7 @@ import type { TierContext, TierStore } from '../tier-context.ts'
 import type { ArchiveOwner } from '../upload/partition-archive.ts'
 import type { LocalSegments } from './copy-segment.ts'
 import { findPrimary } from './find-primary.ts'
-import { Secondary } from './mirror.ts'
+import { Secondary } from './secondary.ts'
 import { RepairQueue } from './repair.ts'
 import { Sweep } from './sweep.ts'
 
