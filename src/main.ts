@@ -30,7 +30,7 @@ import { addressText } from './ports/network.ts'
 import { readConfig, resolveSettings } from './broker/start-options.ts'
 import type { Restored, RestoreTarget } from './services/restore/broker/restore.ts'
 import { MAIN_STORE, namesCluster, type BrokerSettings } from './config/broker-values.ts'
-import { advertisedAddresses, advertisedHttp } from './config/network/advertised.ts'
+import { advertisedAddresses, advertisedHttp } from './config/advertised.ts'
 import {
   configuredKeys,
   encryptsBucket,
@@ -58,7 +58,7 @@ import { reserveDescriptors } from './platform/descriptors/reserve.ts'
 import { openDisk } from './platform/disk.ts'
 import { createHashing } from './platform/hashing.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
-import { serve, type HttpServer } from './platform/http-server.ts'
+import { serve, type HttpServer } from './platform/http/server.ts'
 import { inspectLimits } from './platform/machine/limits.ts'
 import { inspectVolume } from './platform/machine/volume.ts'
 import { createMemoryDisk } from './platform/memory-disk.ts'

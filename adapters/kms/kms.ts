@@ -3,8 +3,8 @@
 import { OperatingError, UsageError } from '../../src/base/errors.ts'
 import type { Kms, KmsCiphertext } from '../../src/ports/kms.ts'
 import { ResponseError } from '../object-store/shared/failure.ts'
-import { fetchHttp } from '../object-store/shared/fetch-http.ts'
-import { responseText, unbase64, utf8 } from '../object-store/shared/http.ts'
+import { fetchHttp } from '../object-store/http/fetch-http.ts'
+import { responseText, unbase64, utf8 } from '../object-store/http/http.ts'
 import { kmsKeyOf, type KmsCall, type KmsCredentials, type KmsKey } from './services.ts'
 
 type Json = Readonly<Record<string, unknown>>

@@ -3,7 +3,7 @@
 import type { Environment } from '../object-store/azure/tokens.ts'
 import { awsCredentials, checkGoogleCredentials } from '../object-store/open.ts'
 import { ResponseError } from '../object-store/shared/failure.ts'
-import { fetchHttp } from '../object-store/shared/fetch-http.ts'
+import { fetchHttp } from '../object-store/http/fetch-http.ts'
 import { guardDenoTls } from '../tls/deno-guard.ts'
 import type { KmsCredentials } from './services.ts'
 import { webCredentials } from './web-credentials.ts'

@@ -2,7 +2,7 @@
 // no SDK is loaded for them. `?endpoint=URL` selects a private endpoint or an emulator.
 import { AwsV4Signer } from 'aws4fetch'
 import { UsageError } from '../../src/base/errors.ts'
-import { base64, base64url } from '../object-store/shared/http.ts'
+import { base64, base64url } from '../object-store/http/http.ts'
 
 /** Supplies the credentials of each cloud on demand. */
 export interface KmsCredentials {

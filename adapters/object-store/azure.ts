@@ -29,9 +29,9 @@ import type { AzureLocation } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
 import { collect } from './shared/collect.ts'
 import { ResponseError, redactedCause } from './shared/failure.ts'
-import { bareEtag } from './shared/http.ts'
-import { nodeHttp } from './shared/node-http.ts'
-import { defaultTrust } from './shared/tls-context.ts'
+import { bareEtag } from './http/http.ts'
+import { nodeHttp } from './http/node-http.ts'
+import { defaultTrust } from './http/tls-context.ts'
 
 const SOCKETS_MAX = 128
 /** Token lifetime reported to the SDK. Our cache refreshes tokens five minutes before expiry. */

@@ -4,7 +4,7 @@
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { restApi, type AzureLocation } from './azure/rest.ts'
 import { azureStore, type AzureStoreOptions } from './azure/store.ts'
-import { fetchHttp } from './shared/fetch-http.ts'
+import { fetchHttp } from './http/fetch-http.ts'
 
 /** Opens a container without sending a request. */
 export function openFetchAzureStore(options: AzureLocation & AzureStoreOptions): ObjectStore {

@@ -6,8 +6,8 @@ import { restApi, type GcsLocation } from './gcs/rest.ts'
 import type { GcsSigner } from './gcs/sign.ts'
 import { gcsStore, type GcsStoreOptions } from './gcs/store.ts'
 import { ResponseError } from './shared/failure.ts'
-import { fetchHttp } from './shared/fetch-http.ts'
-import { base64url, queryOf, responseText, unbase64, utf8 } from './shared/http.ts'
+import { fetchHttp } from './http/fetch-http.ts'
+import { base64url, queryOf, responseText, unbase64, utf8 } from './http/http.ts'
 
 /** The fields of a service account key file that this adapter reads. */
 export interface ServiceAccountKey {

@@ -7,7 +7,7 @@ import type { S3Api, S3Conditions, S3PutPart } from './s3/api.ts'
 import { Session } from './s3/session.ts'
 import { s3Store, type S3StoreOptions } from './s3/store.ts'
 import { ResponseError } from './shared/failure.ts'
-import { fetchHttp } from './shared/fetch-http.ts'
+import { fetchHttp } from './http/fetch-http.ts'
 import {
   bareEtag,
   base64,
@@ -18,7 +18,7 @@ import {
   utf8,
   type HttpResponse,
   type HttpRequest,
-} from './shared/http.ts'
+} from './http/http.ts'
 import { childrenOf, escapeXml, parseXml, textOf, type XmlElement } from './shared/xml.ts'
 
 /** Location, credentials and upload options of a bucket. */

@@ -25,9 +25,9 @@ import {
   type HttpResponse,
   type HttpRequest,
   type ReadTarget,
-} from './shared/http.ts'
+} from './http/http.ts'
 import { nativeCrc32c, type Crc32c } from './shared/native-crc32c.ts'
-import { nodeHttp } from './shared/node-http.ts'
+import { nodeHttp } from './http/node-http.ts'
 import { SourceError } from './shared/parts.ts'
 
 /** Location and options of a bucket. */

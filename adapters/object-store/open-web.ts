@@ -8,7 +8,7 @@ import { cachedToken, tokenSource } from './azure/tokens.ts'
 import { openFetchAzureStore } from './fetch-azure.ts'
 import { openFetchGcsStore, type ServiceAccountKey } from './fetch-gcs.ts'
 import { openFetchS3Store } from './fetch-s3.ts'
-import { fetchHttp } from './shared/fetch-http.ts'
+import { fetchHttp } from './http/fetch-http.ts'
 import { prefixed } from './shared/prefixed.ts'
 
 /** The Worker secrets that hold store credentials. */

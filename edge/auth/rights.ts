@@ -1,6 +1,6 @@
 // Lists a caller's rights as operations of Kafka's ACLs. Nothing is audited. A right that a `Need`
 // stands for follows needs.ts. The others exist only on admin routes, where no grant gives them.
-import type { ResourceKind, Right } from '../../src/ports/gateway/session.ts'
+import type { ResourceKind, Right } from '../../src/ports/gateway-session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../src/security/acl/acl.ts'
 import type { Caller } from './caller.ts'
 import { isInScope, type Need } from './needs.ts'

@@ -1,7 +1,7 @@
 // The metrics of a standalone gateway server. They have their own port, because the main port may
 // be public and cannot check credentials while the brokers are down. They name no topic or user.
 import { Hono } from 'hono'
-import { serve, type HttpServer } from '../../src/platform/http-server.ts'
+import { serve, type HttpServer } from '../../src/platform/http/server.ts'
 import type { Fetch } from '../../src/platform/http/limits.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import { LATENCY_BUCKETS_S, type Histogram, type Telemetry } from '../../src/ports/telemetry.ts'

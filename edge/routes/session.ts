@@ -1,7 +1,7 @@
 // The route that tells a client who it is and what it may do. A gateway answers from its own
 // policy, so the route needs no broker.
-import { NAMES_MAX, RESOURCE_KINDS } from '../../src/ports/gateway/session.ts'
-import type { ResourceRights, Session } from '../../src/ports/gateway/session.ts'
+import { NAMES_MAX, RESOURCE_KINDS } from '../../src/ports/gateway-session.ts'
+import type { ResourceRights, Session } from '../../src/ports/gateway-session.ts'
 import { FLAG, INTEGER, TEXT, about, choice, list, nullable, object } from '../admin/description.ts'
 import { callerOf } from '../auth/guard.ts'
 import { isUnrestricted, rightsOn } from '../auth/rights.ts'

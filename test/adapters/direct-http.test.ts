@@ -2,7 +2,7 @@
 // oversized, chunked or missing. Also covers connection reuse.
 import * as net from 'node:net'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { DirectHttp, type DirectResponse } from '../../adapters/object-store/shared/direct-http.ts'
+import { DirectHttp, type DirectResponse } from '../../adapters/object-store/http/direct-http.ts'
 import { asError } from '../../src/base/errors.ts'
 import { SpoiledMemory } from '../tier/support.ts'
 import { patterned } from '../contract/object-store.ts'

@@ -1,7 +1,7 @@
 // Tests loading Kafka's server.properties: translation, syntax and encodings.
 import { describe, expect, test } from 'vitest'
 import { UsageError } from '../../src/base/errors.ts'
-import { ignoredReason } from '../../src/config/kafka-names.ts'
+import { ignoredReason } from '../../src/config/kafka/names.ts'
 import { loadSettings } from '../../src/config/load.ts'
 import { readProperties } from '../../src/config/properties.ts'
 import { parseSettings, readSettingsFile } from '../../src/config/settings-file.ts'

@@ -5,8 +5,8 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { serve } from '../../src/platform/http-server.ts'
-import type { Fetch } from '../../src/platform/http-server.ts'
+import { serve } from '../../src/platform/http/server.ts'
+import type { Fetch } from '../../src/platform/http/server.ts'
 
 const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 

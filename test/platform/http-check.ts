@@ -2,8 +2,8 @@
 // responses, request limits, a port in use and graceful shutdown. It prints "ok" on success.
 import { connect } from 'node:net'
 import { OperatingError } from '../../src/base/errors.ts'
-import { serve } from '../../src/platform/http-server.ts'
-import type { HttpPeer, HttpServer } from '../../src/platform/http-server.ts'
+import { serve } from '../../src/platform/http/server.ts'
+import type { HttpPeer, HttpServer } from '../../src/platform/http/server.ts'
 import type { Socket } from '../../src/ports/web-socket.ts'
 import { createTelemetry } from '../../src/platform/telemetry.ts'
 import { parseMetrics } from './exposition-parser.ts'

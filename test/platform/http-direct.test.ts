@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { serve, type Fetch, type HttpLimits } from '../../src/platform/http-server.ts'
+import { serve, type Fetch, type HttpLimits } from '../../src/platform/http/server.ts'
 import type { DirectRouter } from '../../src/ports/web-socket.ts'
 
 const POLL = { timeout: 30_000 }

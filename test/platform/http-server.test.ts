@@ -7,8 +7,8 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterEach, describe, expect, test } from 'vitest'
-import { serve } from '../../src/platform/http-server.ts'
-import type { HttpLimits, HttpPeer, HttpServer } from '../../src/platform/http-server.ts'
+import { serve } from '../../src/platform/http/server.ts'
+import type { HttpLimits, HttpPeer, HttpServer } from '../../src/platform/http/server.ts'
 
 const script = join(import.meta.dirname, 'http-check.ts')
 const bin = join(import.meta.dirname, '../../node_modules/.bin')

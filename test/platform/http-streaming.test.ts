@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { serve } from '../../src/platform/http-server.ts'
-import type { HttpLimits, HttpServer } from '../../src/platform/http-server.ts'
+import { serve } from '../../src/platform/http/server.ts'
+import type { HttpLimits, HttpServer } from '../../src/platform/http/server.ts'
 import type { Socket as PushSocket } from '../../src/ports/web-socket.ts'
 
 /** Starts a server that streams each response, except for a plain one at `/fine`. */

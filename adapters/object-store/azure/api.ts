@@ -1,7 +1,7 @@
 // The Azure Blob Storage requests that store.ts needs. ../azure.ts implements them with the SDK,
 // and rest.ts with fetch. ETags are unquoted. An error response throws a ResponseError with the
 // service's error code.
-import type { ReadTarget } from '../shared/http.ts'
+import type { ReadTarget } from '../http/http.ts'
 
 /** HTTP preconditions for Put Blob and Put Block List. */
 export interface AzureConditions {

@@ -1,8 +1,8 @@
 // Authorizes Azure Blob Storage requests with an account key, a shared access signature (SAS) or an
 // Entra ID token. Uses only WebCrypto, so it also runs in Workers.
 // https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key
-import type { HttpRequest } from '../shared/http.ts'
-import { base64, bodyLength, queryOf, unbase64, utf8 } from '../shared/http.ts'
+import type { HttpRequest } from '../http/http.ts'
+import { base64, bodyLength, queryOf, unbase64, utf8 } from '../http/http.ts'
 
 /** The REST API version. */
 const AZURE_VERSION = '2023-11-03'

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 import type { DefaultAzureCredential } from '@azure/identity'
 import { UsageError } from '../../../src/base/errors.ts'
 import { ResponseError, redactedCause } from '../shared/failure.ts'
-import { queryOf, type Http } from '../shared/http.ts'
+import { queryOf, type Http } from '../http/http.ts'
 import type { AzureCredentials } from './auth.ts'
 import {
   NO_TOKEN,

@@ -8,8 +8,8 @@ import {
   rangeHeader,
   responseText,
   utf8,
-} from '../shared/http.ts'
-import { base64, type Http, type HttpResponse, type HttpRequest } from '../shared/http.ts'
+} from '../http/http.ts'
+import { base64, type Http, type HttpResponse, type HttpRequest } from '../http/http.ts'
 import { ResponseError } from '../shared/failure.ts'
 import { childrenOf, parseXml, textOf } from '../shared/xml.ts'
 import type { AzureApi, AzureBlob, AzureConditions } from './api.ts'

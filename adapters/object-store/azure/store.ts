@@ -26,7 +26,7 @@ import {
   type StoreDriver,
 } from '../shared/driver.ts'
 import { ResponseError, hasErrorClass, type ErrorHints } from '../shared/failure.ts'
-import { base64, utf8, type ReadTarget } from '../shared/http.ts'
+import { base64, utf8, type ReadTarget } from '../http/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { AzureApi, AzureConditions } from './api.ts'
 import type { AzureLocation } from './rest.ts'

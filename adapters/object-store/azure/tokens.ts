@@ -5,7 +5,7 @@
 // The cache holds values, never promises. A Worker cancels I/O when the request that started it
 // ends, so another request that awaited the promise would hang.
 import { ResponseError } from '../shared/failure.ts'
-import { queryOf, responseText, utf8, type Http, type HttpRequest } from '../shared/http.ts'
+import { queryOf, responseText, utf8, type Http, type HttpRequest } from '../http/http.ts'
 
 /** Environment variables by name. */
 export type Environment = Readonly<Record<string, string | undefined>>

@@ -2,7 +2,7 @@
 // and rest.ts with fetch. An error response throws the ResponseError built by `gcsFailure`.
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
 import { ResponseError } from '../shared/failure.ts'
-import type { ReadTarget } from '../shared/http.ts'
+import type { ReadTarget } from '../http/http.ts'
 
 /** The fields of the JSON API's object resource that the store requests. */
 export interface GcsObject {

@@ -1,7 +1,7 @@
 // Implements GcsApi over the JSON API for Workers, where Google's SDK does not run. The caller
 // supplies the HTTP client and the access tokens.
-import { encodeStrictly, pathOf, queryOf, rangeHeader, responseText } from '../shared/http.ts'
-import type { Http, HttpResponse, HttpRequest } from '../shared/http.ts'
+import { encodeStrictly, pathOf, queryOf, rangeHeader, responseText } from '../http/http.ts'
+import type { Http, HttpResponse, HttpRequest } from '../http/http.ts'
 import { gcsFailure, type GcsApi, type GcsObject } from './api.ts'
 import { signedUrl, type GcsSigner } from './sign.ts'
 import { putResumably, putWhole, type GcsUpload } from './upload.ts'

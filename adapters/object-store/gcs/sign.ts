@@ -2,7 +2,7 @@
 // canonical request.
 // https://cloud.google.com/storage/docs/authentication/signatures
 import { hex } from '../../../src/base/bytes.ts'
-import { encodeStrictly, queryOf, utf8 } from '../shared/http.ts'
+import { encodeStrictly, queryOf, utf8 } from '../http/http.ts'
 
 /** Signs text as a service account. */
 export interface GcsSigner {

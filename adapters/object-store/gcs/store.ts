@@ -30,7 +30,7 @@ import {
   type StoreAction,
   type ErrorHints,
 } from '../shared/failure.ts'
-import { crcBase64, millisOf, type ReadTarget } from '../shared/http.ts'
+import { crcBase64, millisOf, type ReadTarget } from '../http/http.ts'
 import { sendBody } from '../shared/parts.ts'
 import type { GcsApi, GcsObject } from './api.ts'
 

@@ -2,8 +2,8 @@
 // A large body uses a resumable upload, which continues from the offset that the server confirms.
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
 import { ResponseError } from '../shared/failure.ts'
-import { queryOf, responseText, utf8 } from '../shared/http.ts'
-import type { HttpResponse, HttpRequest } from '../shared/http.ts'
+import { queryOf, responseText, utf8 } from '../http/http.ts'
+import type { HttpResponse, HttpRequest } from '../http/http.ts'
 import { eachPart } from '../shared/parts.ts'
 import type { GcsObject } from './api.ts'
 

@@ -1,7 +1,7 @@
 // The S3 requests that store.ts needs. ../s3.ts implements them with the AWS SDK, and
 // ../fetch-s3.ts with aws4fetch. ETags are unquoted, except that `ifMatch` is sent verbatim. An
 // error response throws a ResponseError.
-import type { ReadTarget } from '../shared/http.ts'
+import type { ReadTarget } from '../http/http.ts'
 
 /** HTTP preconditions for PutObject and CompleteMultipartUpload. */
 export interface S3Conditions {

@@ -4,7 +4,7 @@
 //
 // A server that verifies the CRC echoes it. If it does not, or rejects it, all later parts use
 // SHA-256. An upload created with CRC-32C requires it on every part, so a rejection restarts it.
-import { crcBase64 } from '../shared/http.ts'
+import { crcBase64 } from '../http/http.ts'
 import { ResponseError, hasErrorClass } from '../shared/failure.ts'
 import type { Crc32c } from '../shared/native-crc32c.ts'
 

@@ -28,7 +28,7 @@ import {
   type StoreDriver,
 } from '../shared/driver.ts'
 import { ResponseError, hasErrorClass, storeError, type ErrorHints } from '../shared/failure.ts'
-import { rangeHeader, type ReadTarget } from '../shared/http.ts'
+import { rangeHeader, type ReadTarget } from '../http/http.ts'
 import { eachPart, sendBody, type PartLimits } from '../shared/parts.ts'
 import type { S3Api, S3Conditions, S3Part, S3UploadId } from './api.ts'
 import { UPLOAD_UNFIT } from './part-checksums.ts'

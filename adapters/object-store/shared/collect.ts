@@ -2,7 +2,7 @@
 // straight into the destination buffer.
 import type { Readable } from 'node:stream'
 import { ResponseError } from './failure.ts'
-import type { ReadTarget } from './http.ts'
+import type { ReadTarget } from '../http/http.ts'
 
 /**
  * Reads all of `stream`. Uses memory from `into` if `length` is known and fits. Throws

@@ -23,7 +23,7 @@ import {
   type StoreAction,
   type ErrorHints,
 } from './failure.ts'
-import { readTargetOf, type ReadTarget } from './http.ts'
+import { readTargetOf, type ReadTarget } from '../http/http.ts'
 import { assertKey, assertListing, isEmptyRange } from './keys.ts'
 
 /** The provider-specific part of an object store. Arguments are already validated. */

@@ -1,7 +1,7 @@
 // Tells views what the person may do, so that they can hide the rest. The server enforces rights.
 // The rights on a name are fetched when a view first asks for them, and are denied until then.
-import { NAMES_MAX } from '../../../src/ports/gateway/session.ts'
-import type { ResourceKind, Right, Session } from '../../../src/ports/gateway/session.ts'
+import { NAMES_MAX } from '../../../src/ports/gateway-session.ts'
+import type { ResourceKind, Right, Session } from '../../../src/ports/gateway-session.ts'
 import { api, url } from './api.ts'
 import { createStore, useStore } from './store.ts'
 

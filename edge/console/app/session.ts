@@ -2,7 +2,7 @@
 // a header, including streams and downloads. No cookie exists, so other sites can borrow nothing.
 // It passes through the tab's storage only during a reload, because browsers save that to disk.
 import { toBase64 } from '../../../src/base/base64.ts'
-import type { Session } from '../../../src/ports/gateway/session.ts'
+import type { Session } from '../../../src/ports/gateway-session.ts'
 import { notAccepted, phaseOf, REFRESH_PAUSE_MS, type HeldTokens } from '../../sign-on/tokens.ts'
 import { api, ApiError, asApiError, credentials, type RequestOptions } from './api.ts'
 import { reloadAll } from './hooks.ts'

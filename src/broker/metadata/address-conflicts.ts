@@ -3,8 +3,8 @@
 // client of a listener that some brokers lack cannot reach their partitions.
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
-import type { Advertised } from '../../config/network/advertised.ts'
-import { aboutAddress, advertisedAddresses, hostKey } from '../../config/network/advertised.ts'
+import type { Advertised } from '../../config/advertised.ts'
+import { aboutAddress, advertisedAddresses, hostKey } from '../../config/advertised.ts'
 import type { Settings } from '../../config/settings.ts'
 import { isLoopback } from '../../peer/internal-listener.ts'
 import type { Address } from '../../ports/network.ts'

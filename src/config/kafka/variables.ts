@@ -3,8 +3,8 @@
 // for their clients, so the variables apply only on request. Otherwise they cause a warning.
 // Messages never quote a value.
 import { brokerSetting } from '../broker-settings.ts'
-import { RENAMED } from '../from-kafka.ts'
-import { ignoredReason } from '../kafka-names.ts'
+import { RENAMED } from './from-kafka.ts'
+import { ignoredReason } from './names.ts'
 import { isProviderSetting } from './providers.ts'
 
 /** The setting that applies the variables. */

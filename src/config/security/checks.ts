@@ -4,7 +4,7 @@
 import { isLoopback } from '../../peer/internal-listener.ts'
 import { BROKER_SETTINGS, brokerSetting, overriddenSetting } from '../broker-settings.ts'
 import type { BrokerSettings } from '../broker-values.ts'
-import { IGNORED_NAMES } from '../kafka-names.ts'
+import { IGNORED_NAMES } from '../kafka/names.ts'
 import { nearest } from '../nearest.ts'
 import { listenerSecurity, mappedListeners } from './listeners.ts'
 import type { SettingReader } from './table.ts'

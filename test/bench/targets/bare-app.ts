@@ -1,7 +1,7 @@
 // A minimal HTTP app that reads the body and responds. Prints a line when ready and exits on
 // SIGTERM.
 import { Hono } from 'hono'
-import { serve } from '../../../src/platform/http-server.ts'
+import { serve } from '../../../src/platform/http/server.ts'
 
 const app = new Hono()
 app.post('*', async (context) => {

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { startBroker } from '../../../src/main.ts'
-import type { Session } from '../../../src/ports/gateway/session.ts'
+import type { Session } from '../../../src/ports/gateway-session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl/acl.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { ADMIN, authWith, basic, bearer, doorAt, key, openFixture } from '../secured/fixture.ts'

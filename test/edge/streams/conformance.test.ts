@@ -4,7 +4,7 @@ import { runConformanceTests } from '@durable-streams/server-conformance-tests'
 import { afterAll, beforeAll } from 'vitest'
 import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
-import { serve, type HttpServer } from '../../../src/platform/http-server.ts'
+import { serve, type HttpServer } from '../../../src/platform/http/server.ts'
 import { openBroker } from '../../broker/fixture.ts'
 import { gatewayOver } from './support.ts'
 

@@ -3,7 +3,7 @@ import { DurableStream, IdempotentProducer, stream } from '@durable-streams/clie
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { openDisk } from '../../../src/platform/disk.ts'
-import { serve, type HttpServer } from '../../../src/platform/http-server.ts'
+import { serve, type HttpServer } from '../../../src/platform/http/server.ts'
 import { openBroker } from '../../broker/fixture.ts'
 import { testFolder } from '../../support/scratch.ts'
 import { gatewayOver } from './support.ts'

@@ -7,18 +7,18 @@
 // Deno.serve has no header timeout, and neither it nor Bun.serve limits connections, so a proxy
 // must do so. On Deno, responding before the request body is read keeps the process alive even
 // after `close`.
-import { assert } from '../base/assert.ts'
-import type { DirectRouter } from '../ports/web-socket.ts'
-import { serveOnBun } from './http/bun.ts'
-import { serveOnDeno } from './http/deno.ts'
-import { guard } from './http/guard.ts'
-import type { Fetch, HttpLimits, HttpServer } from './http/limits.ts'
-import { HTTP_LIMITS } from './http/limits.ts'
-import { serveOnNode } from './http/node.ts'
-import { RUNTIME } from './process/runtime.ts'
-import type { TlsEndpoint } from './tls/certificates.ts'
+import { assert } from '../../base/assert.ts'
+import type { DirectRouter } from '../../ports/web-socket.ts'
+import { serveOnBun } from './bun.ts'
+import { serveOnDeno } from './deno.ts'
+import { guard } from './guard.ts'
+import type { Fetch, HttpLimits, HttpServer } from './limits.ts'
+import { HTTP_LIMITS } from './limits.ts'
+import { serveOnNode } from './node.ts'
+import { RUNTIME } from '../process/runtime.ts'
+import type { TlsEndpoint } from '../tls/certificates.ts'
 
-export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './http/limits.ts'
+export type { Fetch, HttpLimits, HttpPeer, HttpServer } from './limits.ts'
 
 /** The listen address and overrides of HTTP_LIMITS. */
 export interface HttpServeOptions {
@@ -53,7 +53,7 @@ export async function serve(
     const address = { host, port }
     const server = await (tls === undefined
       ? start(guarded, address, limits, direct)
-      : (await import('./http/https.ts')).serveHttps(guarded, address, limits, tls, direct))
+      : (await import('./https.ts')).serveHttps(guarded, address, limits, tls, direct))
     let closed: Promise<void> | null = null
     return { ...server, close: () => (closed ??= server.close().finally(release)) }
   } catch (error) {

@@ -1,13 +1,13 @@
 // Translates Apache Kafka's server.properties into settings of this broker. It maps renamed
 // settings, drops controller listeners, and turns unsupported settings into warnings. All other
 // names pass through unchanged. The caller rejects the unknown ones.
-import { redactName } from '../base/redact.ts'
-import { UsageError } from '../base/errors.ts'
-import { brokerSetting } from './broker-settings.ts'
-import { ignoredReason } from './kafka-names.ts'
-import { JAAS } from './security/jaas.ts'
-import { SECRET_LENGTH_MIN } from './security/sasl.ts'
-import { listItems } from './setting.ts'
+import { redactName } from '../../base/redact.ts'
+import { UsageError } from '../../base/errors.ts'
+import { brokerSetting } from '../broker-settings.ts'
+import { ignoredReason } from './names.ts'
+import { JAAS } from '../security/jaas.ts'
+import { SECRET_LENGTH_MIN } from '../security/sasl.ts'
+import { listItems } from '../setting.ts'
 
 /** Kafka's names of settings that have another name here. */
 export const RENAMED: readonly string[] = ['broker.id', 'log.dir', 'log.dirs']

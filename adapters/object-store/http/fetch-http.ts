@@ -1,7 +1,7 @@
 // The Http client for Workers and other runtimes without Node APIs. It sets no timeout, because
 // edge runtimes enforce their own.
 import { concatBytes } from '../../../src/base/bytes.ts'
-import { ResponseError } from './failure.ts'
+import { ResponseError } from '../shared/failure.ts'
 import type { Http } from './http.ts'
 
 /** Creates a client on the global `fetch`. */

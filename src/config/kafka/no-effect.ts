@@ -1,10 +1,10 @@
 // Builds the startup warnings for settings that are accepted but have no effect. Such settings stay
 // valid so that existing files, tools and data directories keep working. The tables mark them with
 // `noEffect`. The caller logs the warnings.
-import { brokerSetting } from './broker-settings.ts'
-import { ignoredReason } from './kafka-names.ts'
-import type { Setting } from './setting.ts'
-import { TOPIC_SETTINGS, topicSetting } from './topic-settings.ts'
+import { brokerSetting } from '../broker-settings.ts'
+import { ignoredReason } from './names.ts'
+import type { Setting } from '../setting.ts'
+import { TOPIC_SETTINGS, topicSetting } from '../topic-settings.ts'
 
 type Overrides = ReadonlyMap<string, string>
 

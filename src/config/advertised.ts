@@ -1,12 +1,12 @@
 // Checks whether clients, gateways and peers can dial the addresses that a broker advertises. Each
 // message names the setting that supplied the address. A port mapping or a proxy can make an odd
 // address work, so the broker advertises it unchanged and only warns.
-import { redactUrls } from '../../base/redact.ts'
-import { addressText } from '../../cluster/member/member-state.ts'
-import { isLoopback, isWildcard } from '../../peer/internal-listener.ts'
-import type { Address } from '../../ports/network.ts'
-import { canonicalAddress } from '../../security/acl/hosts.ts'
-import type { BrokerSettings } from '../broker-values.ts'
+import { redactUrls } from '../base/redact.ts'
+import { addressText } from '../cluster/member/member-state.ts'
+import { isLoopback, isWildcard } from '../peer/internal-listener.ts'
+import type { Address } from '../ports/network.ts'
+import { canonicalAddress } from '../security/acl/hosts.ts'
+import type { BrokerSettings } from './broker-values.ts'
 
 /** An address that a broker advertises. An empty host stands for the machine's name. */
 export interface Advertised extends Address {

@@ -9,7 +9,7 @@
 //   connecting ──▶ head ──length known──▶ body ──complete──▶ idle ──next GET──▶ head
 import * as net from 'node:net'
 import * as tls from 'node:tls'
-import { ResponseError } from './failure.ts'
+import { ResponseError } from '../shared/failure.ts'
 import type { ReadTarget } from './http.ts'
 import { IS_NODE, defaultTrust, type Trust } from './tls-context.ts'
 

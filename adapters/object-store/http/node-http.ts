@@ -3,9 +3,9 @@
 // than fetch, which passes every body through a web stream.
 import * as http from 'node:http'
 import * as https from 'node:https'
-import { collect } from './collect.ts'
+import { collect } from '../shared/collect.ts'
 import { DirectHttp, readsDirectly } from './direct-http.ts'
-import { ResponseError } from './failure.ts'
+import { ResponseError } from '../shared/failure.ts'
 import { bodyLength, type Http, type HttpResponse, type HttpRequest } from './http.ts'
 import { defaultTrust } from './tls-context.ts'
 
