@@ -146,10 +146,7 @@ export class TopicDirectory {
     return listing
   }
 
-  /**
-   * Returns the newest known listing. A secondary store that belongs to another cluster does not
-   * count.
-   */
+  /** Returns the newest known listing. A secondary store of another cluster does not count. */
   #newest(): Listing {
     const listings = this.#ports.replicas.flatMap((replica) => this.#known.get(replica) ?? [])
     const first = must(listings[0], 'A store returns a list or fails')

@@ -1,5 +1,5 @@
-// A peer's message is input. An impossible one closes the channel or is ignored, and never reaches an
-// assertion, which would halt the broker.
+// A peer's message is input. An impossible one closes the channel or is ignored, and never reaches
+// an assertion, which would halt the broker.
 import { expect, test, vi } from 'vitest'
 import type { Message } from '../../src/replication/core/messages.ts'
 import { Channel } from '../../src/replication/transport/channel.ts'

@@ -256,8 +256,8 @@ function Findings({ store, findings }: { readonly store: StoreInfo; findings: Fi
   return (
     <Section
       title="Damage"
-      description={`Brokers repair an object from a secondary store. Without one, restore it from the
-        bucket's versions or a backup. Failing that, this command shows ${
+      description={`Brokers repair an object from a secondary store. Without one, restore it from
+        the bucket's versions or a backup. Failing that, this command shows ${
           first ? 'the lost offsets' : 'how it would rebuild the manifests'
         }, and changes nothing.`}
     >

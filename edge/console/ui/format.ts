@@ -79,6 +79,6 @@ export function formatAgo(unixMs: Maybe, nowMs = Date.now()): string {
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${formatNumber(count)} ${count === 1 ? one : many}`
 
-/** Cuts text to at most `lengthMax` characters and an ellipsis. */
+/** Truncates text to at most `lengthMax` characters and an ellipsis. */
 export const cut = (text: string, lengthMax = 200): string =>
   text.length <= lengthMax ? text : `${text.slice(0, lengthMax).replace(/[\ud800-\udbff]$/, '')}…`

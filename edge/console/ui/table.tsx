@@ -25,7 +25,7 @@ export interface Column<T> {
   readonly numeric?: boolean
   /** Hides the column on a phone. */
   readonly optional?: boolean
-  /** Takes the spare width, and cuts its text to one line. */
+  /** Takes the spare width, and truncates its text to one line. */
   readonly grow?: boolean
 }
 

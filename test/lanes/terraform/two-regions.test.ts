@@ -62,7 +62,7 @@ test("A user's client follows the README's failover and comes back", async () =>
   await write(standby, 'second')
   await main.start()
   await write(main, 'stray')
-  await follow('Mirror the standby')
+  await follow('Reverse the link')
   await caughtUp(main)
   await follow('Move back')
   await write(main, 'third')

@@ -9,7 +9,7 @@
 // are witnesses by their ids. They show an emptied cluster, but prove no single deletion.
 //
 // A new proof says nothing about the mirrors that exist. Each is stranded until its log is found in
-// that source. Until then it takes no deletion, no setting and no truncation from there.
+// that source. Until then it takes no deletion, no setting and no cut from there.
 import { OperatingError } from '../../../base/errors.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { TopicChange } from '../../../cluster/links/decide.ts'

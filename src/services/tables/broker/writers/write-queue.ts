@@ -1,5 +1,4 @@
-// The leader's writes to one partition. The write queue decides them in groups and in arrival
-// order:
+// The leader's writes to one partition. The queue decides them in groups and in arrival order:
 //
 //   one read of the index ▶ the log beyond the index ▶ decide ▶ one batch ▶ one commit
 //
