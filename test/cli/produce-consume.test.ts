@@ -1,7 +1,7 @@
 // Tests `produce` and `consume` against the fake cluster. Bytes, order and offsets must survive
 // rejected requests, lost connections and leader changes.
 import { once } from 'node:events'
-import { writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -118,6 +118,7 @@ describe('produce', () => {
     const flags = ['--file', file, '--key', 'k', '--header', 'a=1', ...at()]
     await runCli(['produce', 'orders', ...flags])
     await runCli(['produce', 'orders', ...flags, '--record-bytes', '4'])
+    await rm(file)
     for (const more of [[], ['--record-bytes', '4']])
       expect((await runCli(['produce', 'orders', ...flags, ...more])).err).toContain('no such file')
     const { out } = await consumeAll('--format', 'json')

@@ -316,8 +316,8 @@ describe('a rewrite', () => {
           for (const producerId of [0, 1, 2]) await one.end(producerId, true)
           expect(await Promise.all([0, 1, 2].map((at) => one.fetch(true, at)))).toEqual(expected)
         }
-        const { events } = bed.broker.telemetry
-        trims += events.filter((event) => event === 'group.log.trimmed').length
+        const { eventNames } = bed.broker.telemetry
+        trims += eventNames.filter((event) => event === 'group.log.trimmed').length
       },
     )
     await fc.assert(property, { numRuns: 100 })

@@ -247,13 +247,15 @@ test('the state and its fence survive rewrites, a kill, a network partition and 
     expect((await alter(c, 7, 1)).errorCode).toBe(0)
     const state = await stateOf(c, key, 4)
     const stateBatches = Array.from({ length: 60 }, (_, at) => acknowledged(2 * at))
+    // The writer must outlive the coordinator, so it is the next broker.
+    const writer = storeOf(c, (await shareCoordinatorOf(c, key)) % 3)
     for (const [at, batch] of stateBatches.entries()) {
-      const writing = storeOf(c, 1).write(key, { ...state, startOffset: 0, stateBatches: [batch] })
+      const writing = writer.write(key, { ...state, startOffset: 0, stateBatches: [batch] })
       const broker = await shareCoordinatorOf(c, key)
       if (at === 30) c.machine(broker).kill()
       await writing
       if (at === 30) await c.startAll()
-      if (at === 30) await storeOf(c, 1).write(key, { ...state, stateBatches: [batch] })
+      if (at === 30) await writer.write(key, { ...state, stateBatches: [batch] })
       else expect(await writing).toBe(0)
     }
     expect(c.logged('share-state.log.trimmed')).not.toEqual([])
