@@ -12,8 +12,10 @@ const COPIED_FOLDERS = ['docs', 'infra/systemd', 'infra/monitoring']
 const COPIED_KINDS = /\.(md|png|svg|service|timer|conf|yaml|json)$/
 const COPIED_FILES = [
   'CHANGELOG.md',
+  'CONTRIBUTING.md',
   'LICENSE',
   'README.md',
+  'SECURITY.md',
   'adapters/README.md',
   'bin/stratalog',
   'deno.json',

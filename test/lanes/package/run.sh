@@ -25,7 +25,7 @@ install_it() {
 
 check_contents() {
   tar -tzf "$app"/stratalog-*.tgz | sed 's,^package/,,' >"$WORK/list"
-  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|docs/console\.png|docs/reference/endurance\.svg|docs/reference/resources\.schema\.json|edge/page/bundle\.js|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$' "$WORK/list"
+  ! grep -vE '^(bin/stratalog|dist/.+\.(js|d\.ts)|(src|edge|adapters)/.+\.ts|(docs|adapters)/.+\.md|docs/console\.png|docs/reference/endurance\.svg|docs/reference/resources\.schema\.json|edge/page/bundle\.js|edge/entry/wrangler\.toml|deno\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md|CONTRIBUTING\.md|SECURITY\.md)$' "$WORK/list"
 }
 
 embed() {
