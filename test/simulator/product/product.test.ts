@@ -6,7 +6,7 @@ import { PRODUCT_MUTANTS } from '../../mutants/product.ts'
 import { Book, type Write } from './book.ts'
 import { simulateProduct } from './simulation.ts'
 
-const SEEDS = process.env['PRODUCT_SEEDS']?.split(',').map(Number) ?? [5, 6, 7, 8, 13]
+const SEEDS = process.env['PRODUCT_SEEDS']?.split(',').map(Number) ?? [5, 6, 7, 8, 13, 28]
 const TIMEOUT_MS = 300_000
 /** Each feature has checked something, and has met the states that it is there for. */
 const EXPECTED = [
