@@ -153,8 +153,10 @@ export class Snapshots {
 
   #report(error: unknown): void {
     if (!(error instanceof OperatingError)) throw error
+    // The successor of a deposed controller writes the snapshot, so nothing has failed.
+    if (error.kind === 'closed' || !this.#deps.member.isController) return
     // Partitions hit the same store failure. The shared failure log reports it once.
-    if (error.kind !== 'closed') this.#deps.failureLog.report(this, error, { snapshot: true })
+    this.#deps.failureLog.report(this, error, { snapshot: true })
   }
 
   /** Writes a snapshot if the bucket's is out of date. */
