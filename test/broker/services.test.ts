@@ -92,9 +92,10 @@ describe('a broker', () => {
 
   it.each([
     [false, ''],
-    [true, 'audit-log.ts,partition-tier.ts'],
+    [true, 'audit-log.ts,partition-tier.ts,recorder.ts'],
   ])('with tiering and the audit log set to %s loads [%s]', (isOn, expected) => {
-    const unused = /\/(audit-log|partition-tier)\.ts|\/(jose|ajv|protobufjs|hyparquet|@duckdb)\//
+    const unused =
+      /\/(audit-log|partition-tier|recorder)\.ts|\/(jose|ajv|protobufjs|hyparquet|@duckdb)\//
     const script = `
       import { registerHooks } from 'node:module'
       const loaded = []

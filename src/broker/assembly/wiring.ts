@@ -13,7 +13,7 @@ import { groupService, type GroupParts } from '../../services/groups/declaration
 import { icebergService } from '../../services/iceberg/declaration.ts'
 import { linkService, type LinkParts } from '../../services/links/declaration.ts'
 import { queueService, type QueueParts } from '../../services/queues/declaration.ts'
-import { restoreService } from '../../services/restore/declaration.ts'
+import { restoreService, recorderCode } from '../../services/restore/declaration.ts'
 import { contextRefusal } from '../../services/schemas/broker/payloads/context-guard.ts'
 import { schemaService, type SchemaParts } from '../../services/schemas/declaration.ts'
 import { guardedController } from '../../services/tables/broker/guard.ts'
@@ -50,6 +50,7 @@ import { serveDiagnostics } from '../telemetry/diagnostics.ts'
 import { registerStateGauges } from '../telemetry/state-gauges.ts'
 import { TrafficHistory } from '../telemetry/traffic-history.ts'
 import { serveAdoption } from '../history/adoption-service.ts'
+import type { SnapshotCompanion } from '../tier/tiering.ts'
 import { BrokerUpstream } from '../upstream/broker-upstream.ts'
 import type { Core } from './core.ts'
 import { Assembly, type Shared } from './declaration.ts'
@@ -81,6 +82,7 @@ export async function wire(
 ): Promise<Wired> {
   const { ports, options, settings, services, supervisor } = core
   const { member, partitions, policies, tiering, audit, fileChecks } = core
+  const moments = tiering && (await recorderCode())
   const { clock, crypto, compression, telemetry } = ports
   const { peers } = member
   const controller = guardedController(core, (change) =>
@@ -134,11 +136,12 @@ export async function wire(
     .with(queueService)
     .with(transactionService)
     .with(restoreService)
-  if (tiering !== null) {
+  if (tiering !== null && moments !== null) {
     const drain: BrokerTables['drain'] = (...call) => tables.drain(...call)
     const isMerged = (batchView: Uint8Array): boolean => tables.isMerged(batchView)
-    const { recordMoments: companion, ...states } = archived.parts
-    const sources = { ...states, companion, log, tables: { drain, isMerged }, compression }
+    const companion: SnapshotCompanion = (buckets) =>
+      new moments.Recorder({ ...shared, ...archived.parts, ...buckets, background })
+    const sources = { ...archived.parts, companion, log, tables: { drain, isMerged }, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   const assembly = archived.with(tableService).with(linkService).with(icebergService)

@@ -8,10 +8,11 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import type { Declaration } from '../../broker/assembly/declaration.ts'
 import type { WritePolicy } from '../../broker/policies/appends.ts'
-import type { SnapshotCompanion } from '../../broker/tier/tiering.ts'
 import { regrowthOf } from '../../cluster/decide/history.ts'
-import type { MomentSources } from './broker/moments/context.ts'
-import { Recorder } from './broker/moments/recorder.ts'
+import { lazy } from '../../flow/lazy.ts'
+
+/** The recorder of moments. Only a broker with a store loads it, and the tier runs it. */
+export const recorderCode = lazy(() => import('./broker/moments/recorder.ts'))
 
 const REGROWING = {
   code: ErrorCode.NOT_ENOUGH_REPLICAS,
@@ -31,15 +32,10 @@ const REGROWTH: WritePolicy = {
   },
 }
 
-/** The service of restores. The tier runs its recorder, because both end with a last write. */
-export const restoreService: Declaration<
-  { readonly recordMoments: SnapshotCompanion },
-  Omit<MomentSources, 'log'>
-> = {
-  open(broker) {
-    broker.policies.addWritePolicy(REGROWTH)
-    const background = (name: string, work: Promise<void>): void =>
-      broker.supervisor.watch(name, work)
-    return { recordMoments: (buckets) => new Recorder({ ...broker, ...buckets, background }) }
+/** The service of restores. */
+export const restoreService: Declaration<object> = {
+  open({ policies }) {
+    policies.addWritePolicy(REGROWTH)
+    return {}
   },
 }
