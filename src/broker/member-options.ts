@@ -18,7 +18,7 @@ const otherFounders = ({ peers, nodeId }: BrokerSettings): PeerAddress[] =>
 export const hasPeers = (values: BrokerSettings): boolean =>
   otherFounders(values).length + values.join.length > 0
 
-/** Whether this broker runs history/founding.ts. A single one does so only to restore. */
+/** Whether this broker runs the restore's founding.ts. A single one does so only to restore. */
 export const preparesFounding = (values: BrokerSettings): boolean =>
   values.usesStore &&
   values.storeUrl !== null &&

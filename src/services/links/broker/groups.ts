@@ -93,7 +93,7 @@ async function writeGroup(
 ): Promise<number> {
   const coordinator = groups.locate(group)
   if (typeof coordinator === 'number') return coordinator
-  const isIsolated = ({ offset }: CommittedOffset, { topic, partition }: Write): boolean => {
+  const isTruncated = ({ offset }: CommittedOffset, { topic, partition }: Write): boolean => {
     const image = member.image()
     const { ends, nexts } = roleOf(image, image.topicByName(topic)?.id ?? '')?.parting ?? {}
     return (
@@ -102,7 +102,7 @@ async function writeGroup(
   }
   const isOwn = (stored: CommittedOffset | undefined, write: Write): boolean =>
     stored !== undefined &&
-    !isIsolated(stored, write) &&
+    !isTruncated(stored, write) &&
     stored.expireMs - stored.commitMs !== RETENTION_MS &&
     // The commits of a former source count no more.
     (!link.isReversed || stored.commitMs > link.createdMs) &&

@@ -102,7 +102,7 @@ export interface RestoreTarget extends RestoreOptions {
   readonly keyring?: Keyring | null
 }
 
-/** Makes a restore the start of a cluster. See history/founding.ts. */
+/** Makes a restore the start of a cluster. See founding.ts. */
 export interface Founding {
   /** The number of brokers, this one included. */
   readonly founders: number
