@@ -123,7 +123,7 @@ describe.skipIf(obstacle !== null)(
 test.each([
   ['a file', 'file', /it is a file.*\(EEXIST\); use another directory/],
   ['a path below a file', 'file/data', /a part of its path is a file \(ENOTDIR\)/],
-  ['a link that leads nowhere', 'link', /a dangling link \(EEXIST\)/],
+  ['a link that leads nowhere', 'link', /a dangling symbolic link \(EEXIST\)/],
 ])('a data directory that is %s is refused with the cause', async (_name, path, said) => {
   fs.writeFileSync(join(folder, 'file'), '')
   fs.symlinkSync(join(folder, 'absent'), join(folder, 'link'))
