@@ -54,6 +54,7 @@ test.for(['promote', 'failover'] as const)('A restore keeps that a link has ende
     machine.settings['cluster.restore'] = '1'
     machine.checksBucket = true
     await machine.start()
+    expect(west.logged('neither copy nor can be reversed')).toHaveLength(1)
     // Files that still declare the link compare exactly this, and leave it alone.
     expect(await act(west, 'status')).toMatchObject({ state, createdMs })
     const options = { from: addressesOf(east) }

@@ -4,7 +4,7 @@ import { partitionKey } from '../../../base/partition-key.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
 import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
-import { isCopy, roleOf } from '../../../cluster/links/state.ts'
+import { isCopy, roleOf, linksOf } from '../../../cluster/links/state.ts'
 import { TRANSACTIONS_TOPIC, hasUserRecords, isDeadJobsTopic } from '../../../cluster/topic-name.ts'
 import { decodeRecord } from '../../groups/core/records.ts'
 import { fromArchived } from '../../queues/core/state/archive.ts'
@@ -96,6 +96,11 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     topicsWith((_, isTransactional) => isTransactional).filter((name) => wasMirror(outcome, name)),
     'These topics were mirrors, which copy each partition at its own pace. Their transactions ' +
       "from within the link's lag may be torn",
+  ]
+  yield [
+    [...linksOf(image).values()].flatMap((link) => (link.isRestored ? [] : link.name)),
+    'The bucket has no credentials of these links, so they neither copy nor can be reversed. ' +
+      'Records that only the other cluster has stay there',
   ]
   yield [
     unorderedRanges(outcome),
