@@ -1,5 +1,6 @@
-// What holds back deletion. partitions/maintenance.ts asks every hold before it lets the log remove
-// anything, on leaders and followers alike, and obeys the lowest offset.
+// What holds back deletion. partitions/maintenance.ts asks every hold before it lets compaction
+// remove records, on leaders and followers alike, and obeys the lowest offset. No service holds
+// back retention or DeleteRecords, so they ask nothing. Both move the log start through the leader.
 import type { Replica } from '../../replication/replica.ts'
 
 /** A service's claim on records. Each method returns an offset, or Infinity for no claim. */
