@@ -1,6 +1,7 @@
 // Turns the topics of a former source into mirrors of the cluster that has taken them over.
 // core/rejoin.ts decides which records stay, and core/followed.ts which settings.
 import { assert } from '../../../../base/assert.ts'
+import { deepEqual } from '../../../../cluster/image-delta.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { inheritedRetryId } from '../../../../cluster/links/retries.ts'
@@ -266,9 +267,13 @@ export async function rejoin(
   for (const one of planned) topics.push(await mirroring(deps, source, link, one))
   const first = isUninformed === true ? [UNINFORMED] : []
   const { topics: earlier = [], warnings = first } = link.cutover ?? {}
+  // The link is stored even if a topic is refused. A repetition must leave it as it is, because
+  // each change restarts this step at once, and the refusal would never become its problem.
+  const added = cutover.topics.filter((one) => !earlier.some((known) => deepEqual(known, one)))
+  const isRepeated = link.cutover !== null && cutover.topics.length > 0 && added.length === 0
   const result = {
     ...cutover,
-    topics: [...earlier, ...cutover.topics],
+    topics: [...earlier, ...added],
     warnings: [...warnings, ...cutover.warnings],
   }
   const createdMs = link.cutover === null ? deps.ports.clock.wallMs() : link.createdMs
@@ -276,7 +281,7 @@ export async function rejoin(
     name,
     revision,
     stewardEpoch: deps.epoch(),
-    link: { ...link, createdMs, cutover: result },
+    ...(!isRepeated && { link: { ...link, createdMs, cutover: result } }),
     topics: [...topics, ...saved],
   })
 }
