@@ -47,7 +47,8 @@ export class Callee {
   async callHere<Q, R>({ key }: PeerMethod<Q, R>, request: Q, signal?: AbortSignal): Promise<R> {
     const handler = this.#methods.get(key)?.handler as MethodHandler<Q, R> | undefined
     if (handler === undefined) throw unserved(this.#selfId, key)
-    return (await handler(request, this.#selfId, signal ?? new AbortController().signal)) as R
+    const response = await handler(request, this.#selfId, signal ?? new AbortController().signal)
+    return response
   }
 
   /** Returns the handler of an inbound channel. */

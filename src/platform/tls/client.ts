@@ -3,7 +3,7 @@
 import { X509Certificate, createPrivateKey } from 'node:crypto'
 import { isIP } from 'node:net'
 import * as tls from 'node:tls'
-import { OperatingError, UsageError } from '../../base/errors.ts'
+import { UsageError, type OperatingError } from '../../base/errors.ts'
 import type { Address, ClientTls, Network } from '../../ports/network.ts'
 import { connectError } from '../network-error.ts'
 import { RUNTIME } from '../process/runtime.ts'
