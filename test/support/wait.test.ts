@@ -16,7 +16,9 @@ test.each([30, 40])('a wait succeeds only within its limit: %i ms', async (dueMs
       a,
     ),
     untilNone('the end', () => (b.time.nowMs < dueMs ? [b.time.nowMs] : []), b),
-    eventually(() => expect(c.time.nowMs).toBe(dueMs), c),
+    eventually(() => {
+      expect(c.time.nowMs).toBe(dueMs)
+    }, c),
   ]
   const failures = [': 30', 'waiting for the end: 30', 'expected 30 to be 40']
   expect(await Promise.all(waits.map((wait) => wait.catch(String)))).toEqual(
