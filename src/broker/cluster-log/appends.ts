@@ -21,7 +21,7 @@ import type { Waits } from './waits.ts'
 /** Time limit for an append, including backpressure and the write quorum's acknowledgement. */
 export const APPEND_MAX_MS = 30_000
 /** Time allowed for appends in flight at shutdown. Matches the Kafka listener. */
-const DRAIN_MS = 2_000
+export const DRAIN_MS = 2_000
 
 /** Dependencies of Appends. */
 export interface AppendsDeps {

@@ -17,7 +17,7 @@ import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import { QUERY_TIMEOUT_MS, type Call, type CallWithDeadline } from '../../ports/upstream.ts'
 import type { Input } from '../../wire/schema.ts'
-import { APPEND_MAX_MS } from './appends.ts'
+import { APPEND_MAX_MS, DRAIN_MS } from './appends.ts'
 import { hasCode, unknownPartition, unknownTopic, type Target } from './partition-lookup.ts'
 import type { Waits } from './waits.ts'
 
@@ -88,7 +88,7 @@ export class Router {
     for (const check of [...this.#watchers]) check()
   }
 
-  /** Ends the forwarded calls of a stopping broker. Writes get a grace period to complete. */
+  /** Ends the forwarded calls of a stopping broker. Writes get as long as local ones. */
   async drain(): Promise<void> {
     this.changed()
     await Promise.allSettled(this.#calls)
@@ -170,7 +170,8 @@ export class Router {
     let cancelGrace: Cancel = () => undefined
     const unwatch = this.#onReplaced(target, leader, () => {
       const isLast = kind === 'idempotent write' ? waits.isClosed : kind !== 'query'
-      if (isLast) cancelGrace = clock.after(REPLACED_GRACE_MS, abort)
+      const graceMs = waits.isClosed ? DRAIN_MS : REPLACED_GRACE_MS
+      if (isLast) cancelGrace = clock.after(graceMs, abort)
       else abort()
     })
     signal?.addEventListener('abort', abort)

@@ -1,6 +1,6 @@
 // Uses the HTTP routes of a simulated cluster while the leader dies, hangs, stops or is cut off.
 import { describe, expect, test } from 'vitest'
-import type { SimCluster } from '../../simulator/cluster.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
 import { ORDERS, HttpFixture, collect, post, valuesOf, type Http } from './fixture.ts'
 
 const FAULTS = {
@@ -170,3 +170,22 @@ test('a gateway with a store uses the intake for a partition without a leader', 
     })
     expect((await produce(stage.standalone({ store: stage.store() }))).status).toBe(202)
   }))
+
+test.each([true, false])('a stopping broker waits for a write that it has forwarded', (isKeyed) =>
+  SimCluster.run({ hasHttp: true }, async (cluster) => {
+    // The handover must not need the paused broker, or that would delay the stop.
+    const others = cluster.running.filter(({ broker }) => !broker.member.isController)
+    const [entry = 0, leader = 0] = others.map(({ id }) => id)
+    await cluster.client.createTopic('orders', { replicas: [[leader]] })
+    const http = new HttpFixture(cluster).builtIn(entry)
+    await post(http, 0, 'first', isKeyed)
+    cluster.machine(leader).pause()
+    const posting = post(http, 0, 'second', isKeyed)
+    await cluster.sleep(50)
+    const stopping = cluster.machine(entry).stop()
+    await cluster.sleep(1200)
+    cluster.machine(leader).resume()
+    expect((await posting).status).toBe(200)
+    await stopping
+  }),
+)
