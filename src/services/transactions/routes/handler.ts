@@ -11,12 +11,14 @@ import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JSON_TYPE, TRANSACTION_TYPE } from '../../../../edge/media-types.ts'
 import { ProblemError, badRequest, problemOf, type Problem } from '../../../../edge/problems.ts'
 import { fillWhole } from '../../../../edge/produce/exactly-once.ts'
+import type { Parser } from '../../../../edge/produce/parser.ts'
 import { tooLarge } from '../../../../edge/produce/produce.ts'
 import { RecordList } from '../../../../edge/produce/records.ts'
 import { checkTopicName, type TopicCache } from '../../../../edge/topic-cache.ts'
 import { invalidResponse, jsonOf, passedOn } from '../../../../edge/upstream/responses.ts'
 import { toBase64 } from '../../../base/base64.ts'
 import { OperatingError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import { BatchWriter } from '../../../record/batch-writer.ts'
 import { murmur2 } from '../../../record/partitioner.ts'
@@ -28,6 +30,8 @@ import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } fr
 export const TRANSACTIONS_PATH = '/v1/transactions'
 
 const BODY_BYTES_MAX = 4 * MiB
+/** Other requests get a turn after the batches of this many records. */
+const SLICE_RECORDS = 4000
 const KEY = /^[ -~]{1,256}$/
 const KEY_BYTES = 15
 const DIGEST_BYTES = 9
@@ -37,10 +41,11 @@ const encoder = new TextEncoder()
 export async function handleTransaction(
   deps: GatewayDeps,
   topics: TopicCache,
+  parser: Parser,
   context: Context,
 ): Promise<Response> {
   try {
-    return await transact(deps, topics, context)
+    return await transact(deps, topics, parser, context)
   } catch (error) {
     throw extended(error, ({ status }) => ({
       outcome: status === 504 || status === 500 ? 'unknown' : 'aborted',
@@ -59,6 +64,7 @@ function extended(error: unknown, membersOf: (problem: Problem) => object): unkn
 async function transact(
   deps: GatewayDeps,
   topics: TopicCache,
+  parser: Parser,
   context: Context,
 ): Promise<Response> {
   const { transactor, compression, clock, crypto, limits } = deps
@@ -66,7 +72,8 @@ async function transact(
   const isBinary = context.req.header('content-type') === TRANSACTION_TYPE
   const bodyBytesMax = Math.min(limits.bodyBytesMax, isBinary ? Infinity : BODY_BYTES_MAX)
   const body = await readBody(context, { compression, bodyBytesMax })
-  const request = parseTransaction(body, clock.wallMs(), isBinary)
+  const steps = parseTransaction(body, clock.wallMs(), isBinary)
+  const request = await parser.run(key, isBinary ? 0 : body.length, steps)
   checkRights(context, request)
   if (transactor === undefined)
     return forward(deps, context, key, { type: isBinary ? TRANSACTION_TYPE : JSON_TYPE, body })
@@ -120,6 +127,7 @@ async function batchesOf(
 ): Promise<PlacedBatch[]> {
   const call = callOf(context, clock)
   const batches: PlacedBatch[] = []
+  let built = 0
   for (const [name, records] of request.records) {
     try {
       const topic = await topics.find(name, false, call)
@@ -133,6 +141,10 @@ async function batchesOf(
       if (batches.length + lists.size > PARTITIONS_MAX) throw tooWide()
       for (const [partition, list] of lists) {
         await topics.requirePartition(partition, topic, call)
+        if ((built += list.length) > SLICE_RECORDS) {
+          built = list.length
+          await nextTurn(clock)
+        }
         const writer = new BatchWriter(crypto)
         fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
         // An empty batch takes any record, whatever its size.

@@ -5,11 +5,13 @@
 //    "offsets": [{"topic": "orders", "partition": 0, "offset": 18, "expected": 17}]}
 //
 // A binary body is one such line with `batches` in place of `records`, and then those batches.
+import { endsStep } from '../../../../edge/json/json-lines.ts'
 import { JsonReader } from '../../../../edge/json/json-reader.ts'
 import { jsonText } from '../../../../edge/json/json-text.ts'
 import { readRecord, type IncomingRecord } from '../../../../edge/json/records-in.ts'
 import { badRequest } from '../../../../edge/problems.ts'
 import { PARTITION_MAX } from '../../../../edge/query.ts'
+import type { Steps } from '../../../base/slices.ts'
 import { readInteger, readOffset } from '../../groups/routes/routes.ts'
 import type { ConditionalOffset } from '../ports/transactor.ts'
 import { splitBatches, type SentBatch } from './batches.ts'
@@ -37,11 +39,11 @@ export const tooWide = (): Error =>
   badRequest(`A transaction can write ${PARTITIONS_MAX} partitions and commit as many offsets.`)
 
 /** Throws a 400 problem if the body is invalid. `timestampMs` is the default of the records. */
-export function parseTransaction(
+export function* parseTransaction(
   body: Uint8Array,
   timestampMs: number,
   isBinary = false,
-): TransactionRequest {
+): Steps<TransactionRequest> {
   const jsonEnd = (isBinary && body.indexOf(NEWLINE) + 1) || body.length
   const reader = new JsonReader(jsonText(body.subarray(0, jsonEnd)))
   const content = isBinary ? 'batches' : 'records'
@@ -51,13 +53,15 @@ export function parseTransaction(
   const offsets: ConditionalOffset[] = []
   let group = ''
   let count = 0
-  const readTopic = (topic: string): void => {
+  function* readTopic(topic: string): Steps<void> {
     const list = records.get(topic) ?? []
-    reader.array(() => {
+    for (let more = reader.enter('array'); more; more = reader.next('array')) {
       if (++count > RECORDS_MAX)
         throw reader.problem(`A transaction can hold at most ${RECORDS_MAX} records`)
+      const from = reader.position()
       list.push(readRecord(reader, defaults))
-    })
+      if (endsStep(from, reader.position())) yield
+    }
     if (list.length > 0) records.set(topic, list)
   }
   const readBatch = (): void => {
@@ -65,13 +69,17 @@ export function parseTransaction(
       throw reader.problem(`A transaction can hold at most ${BATCHES_MAX} batches`)
     places.push(readPlace(reader))
   }
-  reader.object((member, at) => {
+  for (let more = reader.enter('object'); more; more = reader.next('object')) {
+    const at = reader.position()
+    const member = reader.name()
     if (member === content && isBinary) reader.array(readBatch)
-    else if (member === content) reader.object(readTopic)
+    else if (member === content)
+      for (let any = reader.enter('object'); any; any = reader.next('object'))
+        yield* readTopic(reader.name())
     else if (member === 'group') group = reader.string()
     else if (member === 'offsets') reader.array(() => offsets.push(readOffset(reader, true)))
     else throw reader.problem(`A transaction allows only '${content}', 'group' and 'offsets'`, at)
-  })
+  }
   reader.finish()
   if (records.size > PARTITIONS_MAX || offsets.length > PARTITIONS_MAX) throw tooWide()
   if (count + offsets.length === 0) throw badRequest('There are no records or offsets in the body.')

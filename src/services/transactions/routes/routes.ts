@@ -1,6 +1,7 @@
-// The transaction route and its OpenAPI description. The first request loads handler.ts.
+// The transaction route and its OpenAPI description.
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JSON_TYPE, TRANSACTION_TYPE } from '../../../../edge/media-types.ts'
+import { Parser } from '../../../../edge/produce/parser.ts'
 import type { Route } from '../../../../edge/route.ts'
 import { TRANSACTION, TRANSACTION_RESULT } from '../../../../edge/schemas.ts'
 import type { TopicCache } from '../../../../edge/topic-cache.ts'
@@ -8,6 +9,7 @@ import { TRANSACTIONS_PATH, handleTransaction } from './handler.ts'
 
 /** Returns the transaction route. */
 export function transactionRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
+  const parser = new Parser(deps)
   return [
     {
       method: 'POST',
@@ -45,7 +47,7 @@ export function transactionRoutes(deps: GatewayDeps, topics: TopicCache): Route[
         503: { description: 'This attempt was aborted. Retry with the same Idempotency-Key' },
         504: { description: 'The outcome is unknown. Retry with the same Idempotency-Key' },
       },
-      handle: (context) => handleTransaction(deps, topics, context),
+      handle: (context) => handleTransaction(deps, topics, parser, context),
     },
   ]
 }
