@@ -4,6 +4,7 @@
 // checksum and replaces snapshots atomically.
 import { FormatError } from '../base/errors.ts'
 import { Reader } from '../base/reader.ts'
+import { atOnce, type Steps } from '../base/slices.ts'
 import { Writer } from '../base/writer.ts'
 import type { ConfigMap, TopicImage } from './image.ts'
 import { ClusterImage, PROPERTY_OWNER } from './image.ts'
@@ -72,12 +73,12 @@ export const imageRecords = function* (image: ClusterImage): Generator<MetadataR
 
 /** Encodes an image. The caller owns the bytes. */
 export const encodeSnapshot = (image: ClusterImage): Uint8Array =>
-  encodeRecords(image, imageRecords(image))
+  atOnce(encodeRecords(image, imageRecords(image)))
 
 /** The magic, the version and two 64-bit numbers. */
 const POSITION_END = 21
 
-function encodeRecords(image: ClusterImage, records: Iterable<MetadataRecord>): Uint8Array {
+function* encodeRecords(image: ClusterImage, records: Iterable<MetadataRecord>): Steps<Uint8Array> {
   const writer = new Writer(4096)
   writer.uint32(MAGIC)
   writer.uint8(VERSION)
@@ -88,7 +89,7 @@ function encodeRecords(image: ClusterImage, records: Iterable<MetadataRecord>): 
   let count = 0
   for (const record of records) {
     writeRecord(writer, record)
-    count += 1
+    if (++count % 100 === 0) yield
   }
   writer.patchUint32(countAt, count)
   return writer.copy()
@@ -102,15 +103,18 @@ function encodeRecords(image: ClusterImage, records: Iterable<MetadataRecord>): 
 export const encodeBucketSnapshot = (
   image: ClusterImage,
   secrets: SecurityImage['secrets'] = NO_SECURITY.secrets,
-): Uint8Array => {
+): Steps<Uint8Array> => {
   const { acls, roleMembers, quotas } = image.security
   const security = { ...NO_SECURITY, acls, roleMembers, quotas, secrets }
   const isRestored = (record: MetadataRecord): boolean =>
     record.kind !== 'config' ||
     record.ownerId !== PROPERTY_OWNER ||
     !record.name.startsWith('history.')
-  const records = [...imageRecords(new ClusterImage({ ...image.state, security }))]
-  return encodeRecords(image, records.filter(isRestored).map(exported))
+  function* records(): Generator<MetadataRecord> {
+    for (const record of imageRecords(new ClusterImage({ ...image.state, security })))
+      if (isRestored(record)) yield exported(record)
+  }
+  return encodeRecords(image, records())
 }
 
 /** Returns a view of an encoded image without its position, which every change moves. */

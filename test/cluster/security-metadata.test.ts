@@ -12,6 +12,7 @@ import { decodeEntry, encodeEntry } from '../../src/cluster/records.ts'
 import { securityRecords } from '../../src/cluster/security/security-image.ts'
 import type { SecurityRecord } from '../../src/cluster/security/security-records.ts'
 import { redactRecord } from '../../src/cluster/security/security-records.ts'
+import { atOnce } from '../../src/base/slices.ts'
 import { decodeSnapshot, encodeBucketSnapshot, encodeSnapshot } from '../../src/cluster/snapshot.ts'
 import * as scram from '../../src/wire/messages/51-alter-user-scram-credentials.ts'
 import { SimCluster } from '../simulator/cluster.ts'
@@ -84,7 +85,7 @@ test('Security records have a stable encoding, and truncated ones are refused', 
 test('A Raft snapshot has all records, and neither a bucket nor a dump has secrets', () => {
   const image = fold(cluster(1), [RECORDS])
   expect(recordsOf(decodeSnapshot(encodeSnapshot(image)))).toEqual(RECORDS)
-  expect(recordsOf(decodeSnapshot(encodeBucketSnapshot(image)))).toEqual(IN_BUCKET)
+  expect(recordsOf(decodeSnapshot(atOnce(encodeBucketSnapshot(image))))).toEqual(IN_BUCKET)
   expect(JSON.stringify(RECORDS.map(redactRecord))).not.toContain('SECRET')
   expect(recordsOf(fold(image, [REMOVALS]))).toEqual([])
   expect(fold(image, [[SECURITY_FEATURE]]).security).toBe(image.security)

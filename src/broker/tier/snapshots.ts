@@ -7,6 +7,7 @@
 //   idle ──SOON_MS after a topic change, else everyMs──▶ writing ──done──▶ idle
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
+import { inSlices } from '../../base/slices.ts'
 import { withGatewayFacts } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -212,13 +213,14 @@ export class Snapshots {
     const facts = { stores, inherited: this.#deps.inherited() }
     const own = bucket.name !== MAIN_STORE && { store: bucket.name }
     const image = withGatewayFacts(member.image(), { ...facts, ...own })
+    const steps = encodeBucketSnapshot(image, userNotes(image.security))
     return {
       // Gateways take the latest of all stores, so a slow store must not make old rights look new.
       madeMs: this.#deps.clock.wallMs(),
       clusterId,
-      metadata: encodeBucketSnapshot(image, userNotes(image.security)),
       groups,
       ...(security && { policy: security.document().bytes }),
+      metadata: await inSlices(this.#deps.clock, steps, 'snapshot for the bucket'),
     }
   }
 }

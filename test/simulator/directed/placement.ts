@@ -1,6 +1,7 @@
 // Scenarios in which a host or rack fails and returns. Brokers 1 and 4 share one.
 import { deepStrictEqual, strictEqual } from 'node:assert'
 import { decodeEntry } from '../../../src/cluster/records.ts'
+import { atOnce } from '../../../src/base/slices.ts'
 import { decodeSnapshot, encodeBucketSnapshot } from '../../../src/cluster/snapshot.ts'
 import { Api } from '../../broker/authorization/secured.ts'
 import type { Scenario, ScenarioOptions } from '../../replication/scenario.ts'
@@ -88,7 +89,9 @@ export const PLACEMENT_SCENARIOS: Scenarios = {
     async (it, cluster) => {
       await loseThird(it)
       deepStrictEqual(it.metadata.movable, [4])
-      const image = decodeSnapshot(encodeBucketSnapshot(memberOf(controllerOf(cluster)).image()))
+      const image = decodeSnapshot(
+        atOnce(encodeBucketSnapshot(memberOf(controllerOf(cluster)).image())),
+      )
       strictEqual(image.partition(it.topic.topicId, 0)?.movable, undefined)
       const { metadata } = await cluster.client.call(1, Api.describeReplicas, 0, {
         includeMetadata: true,
