@@ -8,6 +8,10 @@ const SLICE_MS = 2
 /** A computation that yields after every few hundred microseconds of work. */
 export type Steps<Result> = Generator<undefined, Result, undefined>
 
+/** Resolves after the work that is waiting now. */
+export const nextTurn = (clock: { turn(run: () => void): void }): Promise<void> =>
+  new Promise((resolve) => clock.turn(resolve))
+
 /** Runs `steps` to their end, and lets other work run between slices. `name` is for the log. */
 export async function inSlices<Result>(
   clock: { monotonicMs(): number; turn(run: () => void): void; begin?(work: string): void },
@@ -19,7 +23,7 @@ export async function inSlices<Result>(
     const step = steps.next()
     if (step.done === true) return step.value
     if (clock.monotonicMs() - sinceMs < SLICE_MS) continue
-    await new Promise<void>((resolve) => clock.turn(resolve))
+    await nextTurn(clock)
     clock.begin?.(name)
     sinceMs = clock.monotonicMs()
   }

@@ -93,6 +93,19 @@ const OPERATIONS: Readonly<Record<string, () => Promise<() => Promise<unknown>>>
     const body = `[${Array(11).fill(some).join()}]`
     return () => post('/v1/topics/json/records', body)
   },
+  'an HTTP transaction of 90,000 records': async () => {
+    await create('atomic', 12)
+    const atomic = Array.from({ length: 90_000 }, (_, at) => ({ key: `${at}`, value: 'paid' }))
+    const body = JSON.stringify({ records: { atomic } })
+    return () => post('/v1/transactions', body)
+  },
+  'Produce of 90 MB': async () => {
+    await create('heavy', 100, { 'remote.storage.enable': 'false' })
+    const records = batchOf(events)
+    const partitionData = indexes.slice(0, 100).map((index) => ({ index, records }))
+    const request = { acks: -1, timeoutMs: 60_000, topicData: [{ name: 'heavy', partitionData }] }
+    return () => client.call(Api.produce, 9, request).then(checked)
+  },
   "a table's batch of 1,000 keys": async () => {
     await http('/v1/tables/keys', { method: 'PUT', body: '{}' })
     const changes = events.slice(0, 1000).map((value, key) => ({ op: 'put', key: `${key}`, value }))

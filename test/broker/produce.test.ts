@@ -425,3 +425,46 @@ describe('a request', () => {
     await other.close()
   })
 })
+
+describe('a large request is appended in slices', () => {
+  test.each([3, 9, 13])('once and in order, beside another one, in version %i', async (version) => {
+    // Topics end before, at and after the end of a slice.
+    const counts = [199, 1, 0, 450, 150, 0]
+    const run = async (connection: Client, acks: number): Promise<void> => {
+      const own = await createTopic(connection, { partitions: 2 })
+      const values: string[] = []
+      const topicData = counts.map((length) => ({
+        ...own,
+        partitionData: Array.from({ length }, (_, at) => {
+          const value = `${acks} ${values.length}`
+          const index = at % 50 === 49 ? 7 : 0
+          if (index === 0) values.push(value)
+          return { index, records: batchOf([value], { codec: at % 9 === 0 ? 'gzip' : 'none' }) }
+        }),
+      }))
+      const [{ responses }, next] = await Promise.all([
+        connection.call(Api.produce, version, { acks, timeoutMs: 30_000, topicData }),
+        produce(connection, own, batchOf(['next'])),
+      ])
+      const lists = responses.map(({ partitionResponses }) => partitionResponses)
+      expect(lists.map(({ length }) => length)).toEqual(counts)
+      const stored = lists.flat().filter(({ errorCode }) => errorCode === 0)
+      expect(stored.map(({ baseOffset }) => baseOffset)).toEqual([...values.keys()])
+      expect(next.baseOffset).toBe(values.length)
+      expect(valuesIn((await fetch(connection, own, 0)).records)).toEqual([...values, 'next'])
+    }
+    await Promise.all([run(client, -1), run(await lab.client(), 1)])
+  })
+
+  test('and other clients write between them', async () => {
+    const [own, other] = [await createTopic(client), await lab.client()]
+    const records = batchOf(['a'])
+    const topicData = [{ ...own, partitionData: Array(20_000).fill({ index: 0, records }) }]
+    const large = client.call(Api.produce, 9, { acks: 1, timeoutMs: 30_000, topicData })
+    let [count, offset] = [0, 0]
+    do offset = (await produce(other, own, records, { acks: 1 })).baseOffset
+    while (offset === count++)
+    expect(offset - count).toBeLessThan(10_000)
+    await large
+  })
+})

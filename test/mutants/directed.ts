@@ -18,6 +18,29 @@ const anyProcess = (scenario: string): DirectedMutant =>
 
 /** The mutants by name. */
 export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
+  'recovery-skips-stop-file': bug(
+    'Many partitions survive',
+    'log/recovery/deferred-syncs',
+    "await stopFile.replace(this.#frames.values(), isKnown, 'running')",
+  ),
+  'slice-starts-topic-again': bug(
+    'One request writes many',
+    'wire/fast/produce-request',
+    'this.#from?.topicsLeft === this.#topicsLeft',
+    'false',
+  ),
+  'every-pack-leaves-early': bug(
+    'Only a pack that pays',
+    'services/diskless/broker/packer',
+    'this.#bytes >= earlyBytes',
+    'true',
+  ),
+  'no-pack-leaves-early': bug(
+    'Only a pack that pays',
+    'services/diskless/broker/packer',
+    'this.#bytes >= earlyBytes',
+    'false',
+  ),
   'append-ignores-topic-id': bug(
     'A retry to a recreated topic',
     'broker/cluster-log/cluster-log',

@@ -397,7 +397,11 @@ function withDisklessTopics(prng: Prng, plan: Plan): Plan {
     faults: [...plan.faults, ...[...STORE, ...PARTIAL_STORE].filter(() => prng.chance(0.5))],
     tasks: switches ? [...plan.tasks, 'switchMode'] : plan.tasks,
     racks: plan.hosts > 0 ? 0 : pick(prng, [0, 2, 3, 3]),
-    settings: { ...plan.settings, ...drawDisklessSettings(prng) },
+    settings: {
+      ...plan.settings,
+      ...drawDisklessSettings(prng),
+      ...(plan.faults.length % 2 === 1 && { 'diskless.upload.early.bytes': '1024' }),
+    },
     topics: plan.topics.map((one, i) => (i === 0 || prng.chance(0.7) ? convert(one) : one)),
   }
 }

@@ -1,18 +1,20 @@
 // The Produce request path. It parses a request in place and appends every batch before the next
 // request is read. The response is sent once all partitions satisfy `acks`. Single-partition
-// requests, the common case, use a pooled response slot and build no result lists.
+// requests, the common case, use a pooled response slot and build no result lists. A large request
+// is appended in slices. Each has a turn of its own, and is checked like a whole request.
 //
 // Any broker takes the batches of a topic whose records are remote, and gives them to the storage
 // policy. Their uploads do not hold back later requests.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { FormatError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/slices.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/telemetry.ts'
 import type { AppendOutcome, Partition, Refusal } from '../../replication/partition.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
 import type { Guard } from '../../security/acl/guard.ts'
-import { ProduceRequestCursor } from '../../wire/fast/produce-request.ts'
+import { ProduceRequestCursor, type Cut } from '../../wire/fast/produce-request.ts'
 import type { ProducedPartition, ProducedTopic } from '../../wire/fast/produce-response.ts'
 import { produceResponseBytes, writeProduceResponse } from '../../wire/fast/produce-response.ts'
 import type { Admission } from '../append/admission.ts'
@@ -68,6 +70,32 @@ interface FrameVerdicts extends Pick<Prevalidation, 'validated'> {
   readonly indexes: ReadonlyMap<number, number>
 }
 
+/** A request for several partitions, until its response. */
+interface Progress {
+  readonly cuts: readonly Cut[]
+  readonly topics: ProducedTopic[]
+  /** The results of the last topic. */
+  partitions: ProducedPartition[]
+  /** The index of the next slice. */
+  slice: number
+  /** The partitions without a result, plus one until the last slice has run. */
+  left: number
+  hasFailed: boolean
+  uploads: BucketRequest | null
+  slot: ResponseSlot | null
+}
+
+const progressOf = ({ cuts, partitionCount }: ProduceRequestCursor): Progress => ({
+  cuts: cuts ?? [],
+  topics: [],
+  partitions: [],
+  slice: 0,
+  left: partitionCount + 1,
+  hasFailed: false,
+  uploads: null,
+  slot: null,
+})
+
 /** Handles produce requests of all connections. */
 export class ProducePath {
   readonly #partitions: Partitions
@@ -85,6 +113,8 @@ export class ProducePath {
   #verdicts: FrameVerdicts | undefined
   /** The verdicts of each connection's deferred frame, which is the next that it delivers. */
   readonly #deferred = new WeakMap<RequestSource, FrameVerdicts>()
+  /** The progress of that frame, if it has several slices. */
+  readonly #sliced = new WeakMap<RequestSource, Progress>()
   /** Whether the cursor's request has a compressed batch. `#prepare` finds out. */
   #needsCodec = false
   /** Set if the cursor's request has a batch to upload. */
@@ -100,29 +130,47 @@ export class ProducePath {
   }
 
   /**
-   * Appends the frame's batches and returns null. If a partition or a verdict is not ready, it
-   * appends nothing and returns a promise. The caller then runs no later frame, and delivers this
-   * one again after the promise resolves.
+   * Appends the frame's batches and returns null. If a partition or a verdict is not ready, or a
+   * slice is left, it returns a promise. The caller then runs no later frame, and delivers this one
+   * again after the promise resolves.
    */
   handle(source: RequestSource, frame: ProduceFrame): Promise<unknown> | null {
     const cursor = this.#cursor
-    // Trailing bytes are ignored, as in Kafka.
-    cursor.reset(frame.bytes, frame.body, frame.end, frame.version)
-    if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX) {
-      throw new FormatError('A produce request names too many partitions')
-    }
+    const sliced = this.#open(source, frame)
     this.#transactionalId = cursor.transactionalId()
     this.#needsCodec = false
     this.#remote = null
     const preparing = this.#prepare(source, frame) ?? this.#prevalidate(source, frame)
     if (preparing !== null) return preparing
+    cursor.rewind()
+    if (sliced !== undefined && sliced.slice < sliced.cuts.length) {
+      this.#appendSlice(source, frame, sliced)
+      return nextTurn(this.#clock)
+    }
+    if (sliced !== undefined) this.#sliced.delete(source)
     this.#metrics.requests.value++
     this.#metrics.bytes.value += frame.end - frame.at
     source.meter?.throttleBytes('produce', frame.end - frame.at)
-    cursor.rewind()
-    if (cursor.partitionCount === 1 && this.#remote === null) this.#appendSingle(source, frame)
-    else this.#appendMany(source, frame)
+    const isSingle = sliced === undefined && cursor.partitionCount === 1 && this.#remote === null
+    if (isSingle) this.#appendSingle(source, frame)
+    else this.#appendSlice(source, frame, sliced ?? progressOf(cursor))
     return null
+  }
+
+  /** Sets the cursor to the frame's next slice. Returns the progress if it has several. */
+  #open(source: RequestSource, { bytes, body, end, version }: ProduceFrame): Progress | undefined {
+    const cursor = this.#cursor
+    let sliced = this.#sliced.get(source)
+    if (sliced === undefined) {
+      // Trailing bytes are ignored, as in Kafka.
+      cursor.reset(bytes, body, end, version)
+      if (cursor.topicCount + cursor.partitionCount > PRODUCE_ENTRIES_MAX)
+        throw new FormatError('A produce request names too many partitions')
+      if (cursor.cuts === null) return undefined
+      this.#sliced.set(source, (sliced = progressOf(cursor)))
+    } else cursor.reopen(bytes, body, end, version)
+    cursor.select(sliced.cuts[sliced.slice - 1], sliced.cuts[sliced.slice])
+    return sliced
   }
 
   /** Waits for checks, and for partitions that are closed or changing epochs. Null if none wait. */
@@ -448,32 +496,19 @@ export class ProducePath {
     slot.state = 2
   }
 
-  #appendMany(source: RequestSource, frame: ProduceFrame): void {
+  #appendSlice(source: RequestSource, frame: ProduceFrame, request: Progress): void {
     const cursor = this.#cursor
-    const { acks, timeoutMs, partitionCount } = cursor
+    const { acks, timeoutMs } = cursor
     const refused = this.#authorizeTransaction(source)
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
-    const slot = acks === 0 ? null : source.responses.take(frame.version, frame.correlationId)
-    const topics: ProducedTopic[] = []
-    const uploads = this.#beginUploads(source, frame)
-    let left = partitionCount
-    let failed = false
-    const settle = (): void => {
-      left--
-      if (left > 0) return
-      uploads?.end()
-      if (failed) this.#metrics.refused.value++
-      if (slot === null && failed) source.closeAfterResponses()
-      if (slot === null || source.closed) return
-      this.#fill(source, slot, topics)
-      source.responseReady()
-    }
-    while (cursor.nextTopic()) {
+    const uploads = this.#remote && (request.uploads ??= this.#beginUploads(source, frame))
+    const settle = (): void => this.#settle(source, request)
+    for (let continues = request.slice > 0; cursor.nextTopic(); continues = false) {
       const topic = this.#topic(frame)
       const denied = refused || this.#authorizeTopic(source, frame, topic)
-      const partitions: ProducedPartition[] = []
+      const partitions = continues ? request.partitions : (request.partitions = [])
       const key = new Uint8Array(frame.bytes.subarray(cursor.topicAt, cursor.topicEnd))
-      topics.push({ source: key, start: 0, end: key.length, partitions })
+      if (!continues) request.topics.push({ source: key, start: 0, end: key.length, partitions })
       while (cursor.nextPartition()) {
         const index = cursor.partition
         const at = partitions.length
@@ -483,7 +518,7 @@ export class ProducePath {
           partitions.push(partitionError(index, ErrorCode.REQUEST_TIMED_OUT))
           void uploading.then((result) => {
             partitions[at] = result
-            failed ||= result.errorCode !== 0
+            request.hasFailed ||= result.errorCode !== 0
             settle()
           })
           continue
@@ -492,7 +527,7 @@ export class ProducePath {
         const outcome = this.#append(frame, topic, leader, denied)
         if (outcome.code !== 0 || leader === undefined) {
           partitions.push(this.#rejection(source, topic, index, outcome))
-          failed = true
+          request.hasFailed = true
           settle()
           continue
         }
@@ -507,10 +542,21 @@ export class ProducePath {
         else leader.acknowledged(outcome.endOffset, deadlineMs, done)
       }
     }
-    if (slot !== null && partitionCount === 0) {
-      this.#fill(source, slot, topics)
-      source.responseReady()
-    }
+    if (request.slice++ < request.cuts.length) return
+    if (acks !== 0) request.slot = source.responses.take(frame.version, frame.correlationId)
+    settle()
+  }
+
+  /** Counts one result, and responds after the last. */
+  #settle(source: RequestSource, request: Progress): void {
+    if (--request.left > 0) return
+    const { slot, hasFailed } = request
+    request.uploads?.end()
+    if (hasFailed) this.#metrics.refused.value++
+    if (slot === null && hasFailed) source.closeAfterResponses()
+    if (slot === null || source.closed) return
+    this.#fill(source, slot, request.topics)
+    source.responseReady()
   }
 }
 

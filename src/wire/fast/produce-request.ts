@@ -5,10 +5,23 @@
 import { assert } from '../../base/assert.ts'
 import { FormatError } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
+import { MiB } from '../../base/units.ts'
 import { STRING_BYTES_MAX } from '../read-plan.ts'
 
 const FIRST_FLEXIBLE = 9
 const FIRST_TOPIC_ID = 13
+
+/** A slice ends after this many partitions or bytes. Either takes about 2 ms to append. */
+const SLICE_PARTITIONS = 200
+const SLICE_BYTES = 2 * MiB
+
+/** The border between two slices, after a partition. Positions count from the first topic. */
+export interface Cut {
+  readonly at: number
+  readonly topicAt: number
+  readonly topicsLeft: number
+  readonly partitionsLeft: number
+}
 
 /** Iterates over the topics and partitions of a Produce request, versions 3 to 13. */
 export class ProduceRequestCursor {
@@ -34,15 +47,21 @@ export class ProduceRequestCursor {
   /** The range of the current partition's records. Both values are -1 for null. */
   recordsAt = -1
   recordsEnd = -1
+  /** Divides a large request into slices. Null if it has only one. */
+  cuts: Cut[] | null = null
 
   #bytes: Uint8Array = new Uint8Array(0)
   #at = 0
   #end = 0
   #topicsAt = 0
+  /** Where the current topic begins. */
+  #entryAt = 0
   #flexible = false
   #inTopic = false
   #topicsLeft = 0
   #partitionsLeft = 0
+  #from: Cut | undefined
+  #stop = 0
 
   /** The buffer that all ranges refer to. It is borrowed until the next `reset`. */
   get bytes(): Uint8Array {
@@ -54,6 +73,15 @@ export class ProduceRequestCursor {
    * Returns the body's end position, which may be less than `end`. Throws FormatError.
    */
   reset(bytes: Uint8Array, at: number, end: number, version: number): number {
+    this.reopen(bytes, at, end, version)
+    this.select(undefined, undefined)
+    const bodyEnd = this.#check()
+    this.rewind()
+    return bodyEnd
+  }
+
+  /** Returns to a body that `reset` has validated. It may have moved. `select` must follow. */
+  reopen(bytes: Uint8Array, at: number, end: number, version: number): void {
     assert(version >= 3, 'Produce version is below the supported range')
     assert(version <= 13, 'Produce version is above the supported range')
     this.#bytes = bytes
@@ -69,30 +97,52 @@ export class ProduceRequestCursor {
     this.timeoutMs = this.#int32()
     this.topicCount = this.#count(version >= FIRST_TOPIC_ID ? 18 : this.#flexible ? 3 : 6)
     this.#topicsAt = this.#at
-    const bodyEnd = this.#check()
+  }
+
+  /** Limits the iteration to a slice. Its first topic continues the last one before `from`. */
+  select(from: Cut | undefined, to: Cut | undefined): void {
+    this.#from = from
+    this.#stop = to === undefined ? -1 : this.#topicsAt + to.at
     this.rewind()
-    return bodyEnd
   }
 
   /** Positions the cursor before the first topic again. */
   rewind(): void {
-    this.#at = this.#topicsAt
+    const from = this.#from
+    this.#at = this.#topicsAt + (from?.topicAt ?? 0)
     this.#inTopic = false
-    this.#topicsLeft = this.topicCount
+    this.#topicsLeft = from === undefined ? this.topicCount : from.topicsLeft + 1
     this.#partitionsLeft = 0
   }
 
   #check(): number {
-    this.rewind()
     this.partitionCount = 0
     this.recordsBytes = 0
+    this.cuts = null
+    let sliceAt = this.#at
+    let count = 0
     while (this.nextTopic()) {
       this.partitionCount += this.topicPartitionCount
-      while (this.nextPartition()) this.recordsBytes += this.recordsEnd - this.recordsAt
+      while (this.nextPartition()) {
+        this.recordsBytes += this.recordsEnd - this.recordsAt
+        if (++count < SLICE_PARTITIONS && this.#at - sliceAt < SLICE_BYTES) continue
+        if (this.#topicsLeft + this.#partitionsLeft > 0) (this.cuts ??= []).push(this.#cut())
+        sliceAt = this.#at
+        count = 0
+      }
     }
     if (this.#flexible) this.#skipTags()
     assert(!this.#inTopic, 'A Produce request ends inside a topic')
     return this.#at
+  }
+
+  #cut(): Cut {
+    return {
+      at: this.#at - this.#topicsAt,
+      topicAt: this.#entryAt - this.#topicsAt,
+      topicsLeft: this.#topicsLeft,
+      partitionsLeft: this.#partitionsLeft,
+    }
   }
 
   /** Decodes the transactional id. Each call allocates a new string. */
@@ -106,12 +156,14 @@ export class ProduceRequestCursor {
   nextTopic(): boolean {
     if (this.#inTopic) {
       while (this.nextPartition());
+      if (this.#at === this.#stop) return false
       if (this.#flexible) this.#skipTags()
       this.#inTopic = false
     }
     if (this.#topicsLeft === 0) return false
     this.#topicsLeft--
     this.#inTopic = true
+    this.#entryAt = this.#at
     const length =
       this.version >= FIRST_TOPIC_ID ? 16 : this.#flexible ? this.#uvarint() - 1 : this.#int16()
     if (length < 0) throw new FormatError('A topic name is null')
@@ -120,12 +172,16 @@ export class ProduceRequestCursor {
     this.topicEnd = this.#at
     this.topicPartitionCount = this.#count(this.#flexible ? 6 : 8)
     this.#partitionsLeft = this.topicPartitionCount
+    if (this.#from?.topicsLeft === this.#topicsLeft) {
+      this.#at = this.#topicsAt + this.#from.at
+      this.#partitionsLeft = this.#from.partitionsLeft
+    }
     return true
   }
 
   /** Advances to the current topic's next partition. Returns false at the end. */
   nextPartition(): boolean {
-    if (this.#partitionsLeft === 0) return false
+    if (this.#partitionsLeft === 0 || this.#at === this.#stop) return false
     this.#partitionsLeft--
     this.partition = this.#int32()
     const length = this.#flexible ? this.#uvarint() - 1 : this.#int32()

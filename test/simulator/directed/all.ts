@@ -19,6 +19,7 @@ import { TABLE_SCENARIOS } from './tables.ts'
 import { TOMBSTONES } from './tombstones.ts'
 import { TOPIC_IDS } from './topic-ids.ts'
 import { VOTER_SCENARIOS } from './voters.ts'
+import { WIDE_SCENARIOS } from './wide.ts'
 
 /** The scenarios by the sentence that each proves. */
 export const DIRECTED: Scenarios = {
@@ -40,5 +41,6 @@ export const DIRECTED: Scenarios = {
   ...CUT_OFF,
   ...DEAD_JOB_SCENARIOS,
   ...EVENT_SCENARIOS,
+  ...WIDE_SCENARIOS,
   ...DISKLESS,
 }

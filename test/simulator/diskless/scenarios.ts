@@ -94,6 +94,18 @@ export const DISKLESS: Scenarios = {
   'Producers keep their order and get no error while leaders move': () =>
     simulateBystanders(1, ['moves', 'moves']),
 
+  'Only a pack that pays for its request leaves early': () =>
+    withFixture({ brokers: 1, replicas: 1, settings: SLOW }, async (site) => {
+      const packsInASecond = async (value: string): Promise<number> => {
+        const [before, untilMs] = [packsOf(site).length, site.cluster.nowMs + 1000]
+        while (site.cluster.nowMs < untilMs && packsOf(site).length < before + 8)
+          await site.client.produce(site.topic, [value])
+        return packsOf(site).length - before
+      }
+      assert.equal(await packsInASecond('x'.repeat(950_000)), 8)
+      assert.ok((await packsInASecond('x')) <= 5)
+    }),
+
   'One hung upload delays producers by two seconds': () => simulateBystanders(1, ['hungUpload']),
 
   'A broker without its bucket hands over, and blocks no other': () =>

@@ -1,5 +1,6 @@
 // Reads the partitions of a fetch within the bytes of its response. Local reads go one after the
 // other. Reads from a store run beside them, and delay them only briefly.
+import { nextTurn } from '../../../base/slices.ts'
 import { offset } from '../../../base/units.ts'
 import type { Cancel, Clock } from '../../../ports/clock.ts'
 import { isArchived, isDecided, type FetchLimits } from './fetch-part.ts'
@@ -13,6 +14,8 @@ import type { LateReads } from './late-reads.ts'
 const ARCHIVE_READS_MAX = 16
 /** The same for partitions with placeholders, whose records are mostly in memory. */
 const PLACEHOLDER_READS_MAX = 64
+/** Maximum local partitions read in one turn. */
+const SLICE_READS = 400
 /** How long available local records wait for archive reads, which may hit the cache. */
 const RECORDS_WAIT_MS = 50
 
@@ -54,6 +57,7 @@ export class FetchReader {
   ): readonly PartitionFetch[] | Promise<readonly PartitionFetch[]> {
     let left = Math.min(this.#limits.maxBytes, reservedBytes)
     let empty = reservedBytes > 0
+    if (parts.length > SLICE_READS) return this.#readRest(parts, 0, { left, empty })
     for (let i = 0; i < parts.length; i++) {
       const part = parts[i] as PartitionFetch
       const outcome = this.#readOne(part, { left, empty })
@@ -78,6 +82,7 @@ export class FetchReader {
     for (let i = from; i < parts.length; i++) {
       const part = parts[i] as PartitionFetch
       const started = i === from ? pending : null
+      if (parts.length > SLICE_READS && i % SLICE_READS === 0) await nextTurn(this.#deps.clock)
       const outcome = await (started ?? this.#readOne(part, { left, empty }))
       part.read = outcome
       if (outcome !== null && outcome.bytes > 0) {
