@@ -58,6 +58,7 @@ const EXPOSED_HEADERS = [
   'stratalog-next-offset',
   'stratalog-start-offset',
   'stratalog-end-offset',
+  'stratalog-archive-end',
   'stratalog-ranges',
   'stratalog-search-ends',
   'stratalog-cut',

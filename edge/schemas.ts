@@ -95,6 +95,7 @@ export const RECORDS: Schema = object(
     end: unsigned(
       'Offset after the last readable record. For an immutable range, the requested `to`.',
     ),
+    isArchiveEnd: { type: 'boolean', description: 'Newer records may exist.' },
   },
   ['records', 'nextOffset', 'start', 'end'],
 )

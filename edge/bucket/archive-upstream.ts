@@ -96,7 +96,8 @@ export class ArchiveUpstream implements Upstream {
     for (;;) {
       const read = await this.archive.read(identity, from, bytesMax, call)
       const leftMs = untilMs - this.#clock.monotonicMs()
-      if (read.parts.length > 0 || read.nextOffset > from || leftMs <= 0) return read
+      if (read.parts.length > 0 || read.nextOffset > from || leftMs <= 0)
+        return { ...read, isArchiveEnd: true }
       read.release()
       // Poll the head, because a leader that this gateway cannot reach may still be archiving.
       await sleep(this.#clock, Math.min(leftMs, this.#headAgeMsMax), call.signal).catch(() => {

@@ -303,10 +303,11 @@ export class TieredUpstream implements Upstream {
       read.release()
       return null
     }
-    if (read.nextOffset < read.end) return read
+    const partial = { ...read, isArchiveEnd: true }
+    if (read.nextOffset < read.end) return partial
     // Report the end of the log, or a reader would stop at the end of the archive.
-    const { end } = await this.bounds(place, call).catch(() => read)
-    return { ...read, end: Math.max(end, read.end) }
+    const { end, isArchiveEnd } = await this.bounds(place, call).catch(() => partial)
+    return { ...(isArchiveEnd === true ? partial : read), end: Math.max(end, read.end) }
   }
 
   async #identityOf(place: Place, call: Call): Promise<ArchiveIdentity | null> {

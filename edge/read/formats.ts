@@ -74,9 +74,11 @@ class JsonFormat implements Format {
     this.#comma = ','
   }
 
-  finish({ nextOffset, start, end }: ReadProgress): string {
+  finish({ nextOffset, start, end, isArchiveEnd }: ReadProgress): string {
+    const flag = isArchiveEnd === true ? ',"isArchiveEnd":true' : ''
     const records = this.#records.join()
-    return `{"records":[${records}],"nextOffset":${nextOffset},"start":${start},"end":${end}}`
+    const bounds = `"start":${start},"end":${end}${flag}`
+    return `{"records":[${records}],"nextOffset":${nextOffset},${bounds}}`
   }
 }
 

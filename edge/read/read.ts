@@ -109,7 +109,9 @@ export class ReadHandler {
     const deps = { upstream, clock, compression, decompressedMax: limits.decompressedBytesMax }
     const progress = await readRecords(deps, query.place, query, format).finally(filled.resolve)
     const isImmutable = query.tag !== null && query.to <= progress.end && !progress.isCutShort
-    const reported = isImmutable ? { ...progress, start: query.from, end: query.to } : progress
+    const reported = isImmutable
+      ? { nextOffset: progress.nextOffset, start: query.from, end: query.to }
+      : progress
     const body = format.finish(reported)
     const tag = isImmutable ? `"${query.tag}.${progress.nextOffset}.${body?.length ?? 0}"` : null
     if (tag !== null && isKnown(context, tag)) {
@@ -228,6 +230,7 @@ function headersOf(progress: ReadProgress, tag: string | null): Record<string, s
     'stratalog-start-offset': String(progress.start),
     'stratalog-end-offset': String(progress.end),
   }
+  if (progress.isArchiveEnd === true) headers['stratalog-archive-end'] = 'true'
   if (tag === null) headers['cache-control'] = 'no-store'
   else Object.assign(headers, { etag: tag, 'cache-control': IMMUTABLE, vary: 'accept' })
   return headers

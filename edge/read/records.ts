@@ -50,6 +50,7 @@ export interface ReadProgress {
   /** The partition's bounds, `[start, end)`. */
   readonly start: number
   readonly end: number
+  readonly isArchiveEnd?: boolean
   /** Whether the read stopped before its limits, so a repetition may return more. */
   readonly isCutShort?: boolean
 }
@@ -101,10 +102,10 @@ export async function readRecords(
     } finally {
       batches.release()
     }
-    const { start, end } = batches
+    const { start, end, isArchiveEnd = false } = batches
     const isEmpty = batches.parts.length === 0
     const isFinished = isWhole || isEmpty || cursor.isDone || cursor.at >= Math.min(options.to, end)
-    progress = { nextOffset: Math.min(cursor.at, options.to), start, end }
+    progress = { nextOffset: Math.min(cursor.at, options.to), start, end, isArchiveEnd }
     if (isFinished) return progress
     if (transactionReads >= TRANSACTION_READS_MAX) return { ...progress, isCutShort: true }
     waitMs = 0

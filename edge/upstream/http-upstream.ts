@@ -115,6 +115,7 @@ export class HttpUpstream implements Upstream {
     return {
       start: unsignedOf(headers.get('stratalog-start-offset')),
       end: unsignedOf(headers.get('stratalog-end-offset')),
+      ...(headers.has('stratalog-archive-end') && { isArchiveEnd: true }),
       nextOffset: unsignedOf(headers.get('stratalog-next-offset')),
       parts: body.length === 0 ? [] : [body],
       release: () => undefined,

@@ -83,6 +83,8 @@ export interface Page {
   readonly nextOffset: number
   readonly start: number
   readonly end: number
+  /** Set if `end` is only the end of the archive. The brokers may have newer records. */
+  readonly isArchiveEnd?: true
 }
 
 /** A topic. Settings are those that differ from the defaults, by Kafka's names. */

@@ -143,7 +143,7 @@ export interface Bounds {
   readonly end: number
   /** The first offset on broker disks. Set if earlier records exist only in the archive. */
   readonly localStart?: number
-  /** True if no broker is reachable and `end` is the archive's end. Newer records may exist. */
+  /** True if `end` is the archive's end, and not a broker's. Newer records may exist. */
   readonly isArchiveEnd?: boolean
 }
 

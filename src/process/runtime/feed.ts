@@ -34,7 +34,7 @@ export class Feed {
   readonly name: string
   /** The next offset to process, or -1 while the start is unknown. */
   position: number
-  /** The end of the partition at the last response. */
+  /** The end of the partition at the last response, or Infinity if no broker has told it. */
   end: number = Infinity
   readonly #gateway: Gateway
   readonly #options: FeedOptions
@@ -88,7 +88,8 @@ export class Feed {
       const path = `${this.#path}/records${parameters}`
       const { headers, bytes } = await this.#gateway.send(path, this.#call, waitMs === 0)
       const offset = (name: string): number => Number(headers.get(`stratalog-${name}-offset`))
-      return { bytes, start: offset('start'), next: offset('next'), end: offset('end') }
+      const end = headers.has('stratalog-archive-end') ? Infinity : offset('end')
+      return { bytes, start: offset('start'), next: offset('next'), end }
     }
     this.#isFetching = true
     try {

@@ -68,7 +68,9 @@ async function batchValues(http: Http, path: string): Promise<string[]> {
 }
 
 async function expectCommitted(http: Http, atEnd: object = {}): Promise<void> {
-  expect(await json(http, RECORDS)).toMatchObject({ nextOffset: 10, end: 10 })
+  expect(await json(http, RECORDS)).toMatchObject({ nextOffset: 10, end: 10, ...atEnd })
+  const { headers } = await http(`${RECORDS}?format=batch&offset=9`)
+  expect(headers.has('stratalog-archive-end')).toBe('isArchiveEnd' in atEnd)
   expect(await json(http, PARTITION)).toMatchObject({ start: 0, end: 10 })
   for (const path of [RECORDS, `${RECORDS}?format=ndjson&envelope=true`, EXPORT]) {
     expect(await values(http, path)).toEqual(COMMITTED)

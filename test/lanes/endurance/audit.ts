@@ -25,7 +25,7 @@ const textOf = (bytes?: Uint8Array | null): string => Buffer.from(bytes ?? []).t
 export async function* recordsOf(log: Log, topic: string, at: number): AsyncGenerator<LogRecord> {
   for (let page = await log.read(topic, at); ;) {
     yield* page.records
-    if (page.nextOffset >= page.end) return
+    if (page.nextOffset >= page.end && page.isArchiveEnd !== true) return
     page = await log.read(topic, at, { offset: page.nextOffset })
   }
 }
