@@ -583,10 +583,11 @@ export class Partitions {
     if (values === null) return
     if (topic && entry) entry.storage = storageOf(this.image(), topic)
     let forLogs: LogSettings | undefined
+    let rules: TopicRules | undefined
     for (const replica of entry?.replicas ?? []) {
       if (replica === undefined) continue
       replica.log.configure((forLogs ??= this.#logSettings(topicId, values)))
-      replica.configure(this.#rules(topicId, values))
+      replica.configure((rules ??= this.#rules(topicId, values)))
       this.#refresh(replica.identity)
     }
     const level = this.#deps.incomplete.levelOf(topicId)

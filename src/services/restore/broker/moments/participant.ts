@@ -2,6 +2,7 @@
 // partitions that it leads. It also keeps compaction below the cut: a record beyond the cut must
 // not cancel an older one, because a restore would then lose both.
 import { partitionKey } from '../../../../base/partition-key.ts'
+import { nextTurn } from '../../../../base/slices.ts'
 import type { RemoteStorage } from '../../../../broker/policies/storage.ts'
 import { HTTP_TRANSACTIONS_TOPIC, hasUserRecords } from '../../../../cluster/topic-name.ts'
 import type { PartitionLog } from '../../../../log/partition/partition-log.ts'
@@ -76,9 +77,13 @@ export function serveMoments(deps: MomentDeps): Participants {
   }
 }
 
+/** Other work gets a turn after this many partitions. */
+const SLICE_PARTITIONS = 1000
+
 async function readPositions(deps: ParticipantDeps): Promise<Report[]> {
   const { member, partitions, stores, readsReceipts = false } = deps
   const reports: Report[] = []
+  let count = 0
   const names = stores.map(({ name }) => name)
   for (const topic of [...member.image().allTopics()]) {
     const isRead =
@@ -87,6 +92,7 @@ async function readPositions(deps: ParticipantDeps): Promise<Report[]> {
     if (entry === null) continue
     for (const { index, leader: id } of topic.partitions.values()) {
       if (id !== member.peers.selfId) continue
+      if (++count % SLICE_PARTITIONS === 0) await nextTurn(partitions.store.clock)
       const isClosed = partitions.isClosed(entry, index)
       const leader = isClosed ? await partitions.lead(entry, index) : entry.leaders[index]
       if (leader?.isOpen !== true) continue
