@@ -57,6 +57,7 @@ function rulesOf({ clock, decompressedMax }: Tools, topic: CachedTopic): BatchRu
   return {
     maxBytes: topic.batchBytesMax,
     decompressedMax,
+    recordBytesMax: Number(settings['max.decompressed.message.bytes'] ?? Infinity),
     compacted: topic.isCompacted,
     timestampType: isAppendTime ? 'append' : 'create',
     beforeMaxMs: Number(settings['message.timestamp.before.max.ms'] ?? Infinity),

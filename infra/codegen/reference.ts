@@ -61,7 +61,9 @@ function settings(): string {
       ])
       .map(({ name }) => name),
   )
-  const ignored = [...TOPIC_SETTINGS, ...BROKER_SETTINGS].filter(({ noEffect }) => noEffect)
+  const ignored = [...TOPIC_SETTINGS, ...GROUP_SETTINGS, ...BROKER_SETTINGS].filter(
+    ({ noEffect }) => noEffect,
+  )
   return [
     section('Topics', effective(TOPIC_SETTINGS)),
     section('Groups', effective(GROUP_SETTINGS)),

@@ -1,4 +1,4 @@
-// All error codes of Kafka protocol 4.3. Each API handler decides which codes it returns.
+// All error codes of Kafka protocol 4.4. Each API handler decides which codes it returns.
 
 /** The wire value of each error, by name. */
 export const ErrorCode = {
@@ -137,6 +137,9 @@ export const ErrorCode = {
   STREAMS_INVALID_TOPOLOGY_EPOCH: 131,
   STREAMS_TOPOLOGY_FENCED: 132,
   SHARE_SESSION_LIMIT_REACHED: 133,
+  GROUP_DELETION_FAILED: 134,
+  STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED: 135,
+  CONTROLLER_ID_NOT_REGISTERED: 136,
 } as const
 
 /** A code that Kafka defines. */

@@ -50,6 +50,7 @@ import { listConfigResourcesApi } from './handlers/74-list-config-resources.ts'
 import { describeTopicPartitionsApi } from './handlers/75-describe-topic-partitions.ts'
 import { addRaftVoterApi } from './handlers/80-add-raft-voter.ts'
 import { removeRaftVoterApi } from './handlers/81-remove-raft-voter.ts'
+import { unregisterControllerApi } from './handlers/94-unregister-controller.ts'
 import type { DeclaredApi } from './handlers/shared/access-rule.ts'
 import type { Api, ApiDeps } from './handlers/shared/api.ts'
 import type { ServedApi } from './kafka/dispatch.ts'
@@ -99,6 +100,7 @@ const APIS: readonly (Api | DeclaredApi)[] = [
   describeTopicPartitionsApi,
   addRaftVoterApi,
   removeRaftVoterApi,
+  unregisterControllerApi,
 ]
 
 /** Stratalog's own APIs have the keys `[from, to)`. They are served but not advertised. */

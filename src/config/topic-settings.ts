@@ -1,4 +1,4 @@
-// The table of topic settings: all those of Kafka 4.3, plus Stratalog's own. Defaults are defined
+// The table of topic settings: all those of Kafka 4.4, plus Stratalog's own. Defaults are defined
 // only here and in the broker table. An ignored Kafka setting is marked with `noEffect`. A value
 // that requests a guarantee the broker cannot give is rejected.
 import { ICEBERG_SETTINGS } from '../services/iceberg/settings.ts'
@@ -185,6 +185,16 @@ const records: readonly Setting[] = [
     min: 0,
     synonyms: [{ name: 'message.max.bytes' }],
   }),
+  int(
+    'max.decompressed.message.bytes',
+    2_147_483_639,
+    'Maximum record size in a compressed batch.',
+    {
+      min: 1,
+      max: 2_147_483_639,
+      synonyms: [{ name: 'max.decompressed.message.bytes' }],
+    },
+  ),
   string(
     'message.timestamp.type',
     'CreateTime',
@@ -349,6 +359,13 @@ const tier: readonly Setting[] = [
   boolean('remote.storage.enable', 'false', 'Whether sealed segments are archived.', {
     synonyms: [{ name: 'remote.storage.enable' }],
   }),
+  ...Object.entries({ 'remote.copy.lag.ms': 0, 'remote.copy.lag.bytes': -1 }).map(([name, value]) =>
+    long(name, value, 'How far the archive may stay behind the sealed segments.', {
+      min: -1,
+      synonyms: [{ name: `log.${name}` }],
+      noEffect: 'Sealed segments are uploaded at once. Use tier.upload.max.lag.ms.',
+    }),
+  ),
   boolean('remote.log.copy.disable', 'false', 'Whether a tiered topic stops uploading segments.'),
   boolean(
     'remote.log.delete.on.disable',

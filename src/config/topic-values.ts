@@ -38,6 +38,7 @@ export interface TopicSettings {
   readonly segmentBytes: number
   readonly segmentMs: number
   readonly messageBytesMax: number
+  readonly recordBytesMax: number
   readonly timestampType: (typeof TIMESTAMP_TYPES)[number]
   readonly timestampBeforeMaxMs: number
   readonly timestampAfterMaxMs: number
@@ -133,6 +134,7 @@ export const topicValues = (
     segmentBytes: number('segment.bytes'),
     segmentMs: number('segment.ms'),
     messageBytesMax: number('max.message.bytes'),
+    recordBytesMax: number('max.decompressed.message.bytes'),
     timestampType: text('message.timestamp.type') as TopicSettings['timestampType'],
     timestampBeforeMaxMs: number('message.timestamp.before.max.ms'),
     timestampAfterMaxMs: number('message.timestamp.after.max.ms'),

@@ -13,7 +13,7 @@ import { RecordCursor } from './cursor.ts'
 import * as header from './header.ts'
 import type { TimestampType } from './header.ts'
 import type { RecordTools, Section } from './section.ts'
-import { Walk, walkRecords } from './walk.ts'
+import { Walk, varintAt, varintSize, walkRecords } from './walk.ts'
 
 /** The topic settings and request context that a batch is validated against. */
 export interface BatchRules {
@@ -21,6 +21,8 @@ export interface BatchRules {
   readonly maxBytes: number
   /** The maximum decompressed size of a batch's records. */
   readonly decompressedMax: number
+  /** `max.decompressed.message.bytes`: the maximum size of a record in a compressed batch. */
+  readonly recordBytesMax?: number
   /** Whether `cleanup.policy` includes compact, which requires a key on every record. */
   readonly compacted: boolean
   /** `message.timestamp.type`. With `append`, the timestamp bounds below do not apply. */
@@ -237,6 +239,11 @@ function checkRecords(
     const indexes = walk.faultIndex < count ? [walk.faultIndex] : NO_INDEXES
     return reject(verdict, ErrorCode.INVALID_RECORD, walk.fault ?? 'Records are malformed', indexes)
   }
+  const large = verdict.codec === 'none' ? -1 : firstAbove(plain, rules.recordBytesMax ?? Infinity)
+  if (large >= 0) {
+    const text = 'Record exceeds max.decompressed.message.bytes'
+    return reject(verdict, ErrorCode.INVALID_RECORD, text, [large])
+  }
   const base = header.baseTimestamp(bytes, 0)
   const max = base + walk.maxDelta
   if (!Number.isSafeInteger(max) || !Number.isSafeInteger(base + walk.minDelta)) {
@@ -258,6 +265,17 @@ function checkRecords(
   verdict.message = null
   verdict.badIndexes = NO_INDEXES
   return true
+}
+
+/** Returns the index of the first of these well-formed records that exceeds `bytesMax`, or -1. */
+function firstAbove(records: Uint8Array, bytesMax: number): number {
+  for (let at = 0, index = 0; records.length - at > bytesMax; index++) {
+    const size = varintSize(records, at, records.length, 5)
+    const length = varintAt(records, at, size)
+    if (length > bytesMax) return index
+    at += size + length
+  }
+  return -1
 }
 
 /** Whether the timestamp range `[min, max]` is within the topic's bounds. */

@@ -58,7 +58,13 @@ const ACKNOWLEDGED_BYTES_MAX = 16 * MiB
 /** The rules for an acknowledged batch. It has aged since, and any limit may have fallen. */
 const lenient = (rules: TopicRules): Mutable<TopicRules> => {
   const maxBytes = Math.max(rules.maxBytes, ACKNOWLEDGED_BYTES_MAX)
-  return { ...rules, maxBytes, beforeMaxMs: Infinity, afterMaxMs: Infinity }
+  return {
+    ...rules,
+    maxBytes,
+    recordBytesMax: Infinity,
+    beforeMaxMs: Infinity,
+    afterMaxMs: Infinity,
+  }
 }
 
 const NOT_LEADER: Refusal = { code: ErrorCode.NOT_LEADER_OR_FOLLOWER, message: null }

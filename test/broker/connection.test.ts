@@ -224,7 +224,7 @@ describe('headers', () => {
 })
 
 describe('ApiVersions', () => {
-  test.each([5, 6, 32767])(
+  test.each([6, 7, 32767])(
     'in version %i is answered in version 0 with its own range only [V1]',
     async (version) => {
       client = await lab.client()
@@ -244,7 +244,7 @@ describe('ApiVersions', () => {
       const body = decode(apiVersionsResponse, 0, reader)
       expect(reader.left).toBe(0)
       expect(body.errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION)
-      expect(body.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }])
+      expect(body.apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 5 }])
       // The connection stays open, so the client can retry with a supported version.
       expect((await client.call(Api.apiVersions, 0, {})).errorCode).toBe(0)
       await client.close()

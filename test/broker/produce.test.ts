@@ -426,6 +426,17 @@ describe('a request', () => {
   })
 })
 
+test('max.decompressed.message.bytes limits each record of a compressed batch', async () => {
+  const own = await createTopic(client, { configs: { 'max.decompressed.message.bytes': '108' } })
+  const [fits, large] = ['x'.repeat(100), 'x'.repeat(101)]
+  expect((await produce(client, own, batchOf([fits, fits], { codec: 'lz4' }))).errorCode).toBe(0)
+  expect((await produce(client, own, batchOf([large]))).errorCode).toBe(0)
+  expect(await refused(batchOf([fits, large], { codec: 'lz4' }), { topic: own })).toMatchObject({
+    errorCode: ErrorCode.INVALID_RECORD,
+    recordErrors: [{ batchIndex: 1 }],
+  })
+})
+
 describe('a large request is appended in slices', () => {
   test.each([3, 9, 13])('once and in order, beside another one, in version %i', async (version) => {
     // Topics end before, at and after the end of a slice.

@@ -78,6 +78,8 @@ import * as m89 from '../../src/wire/messages/89-streams-group-describe.ts'
 import * as m90 from '../../src/wire/messages/90-describe-share-group-offsets.ts'
 import * as m91 from '../../src/wire/messages/91-alter-share-group-offsets.ts'
 import * as m92 from '../../src/wire/messages/92-delete-share-group-offsets.ts'
+import * as m93 from '../../src/wire/messages/93-streams-group-topology-description-update.ts'
+import * as m94 from '../../src/wire/messages/94-unregister-controller.ts'
 import type { Caller, Pair } from './fixture.ts'
 
 const pair = <Q, R>(request: Pair<Q, R>['request'], response: Pair<Q, R>['response']) => ({
@@ -206,6 +208,11 @@ export const Api = {
     m92.deleteShareGroupOffsetsRequest,
     m92.deleteShareGroupOffsetsResponse,
   ),
+  topologyDescription: pair(
+    m93.streamsGroupTopologyDescriptionUpdateRequest,
+    m93.streamsGroupTopologyDescriptionUpdateResponse,
+  ),
+  unregisterController: pair(m94.unregisterControllerRequest, m94.unregisterControllerResponse),
 }
 
 /** A topic's name and id. */

@@ -60,8 +60,9 @@ describe('setting validation matches Kafka', () => {
       '^(tier|table|queue|schema|confluent|iceberg)\\.|quorum$|' +
         '^(ack.after|flush.bytes|replication.mode|write.caching|remote.storage|storage.mode)',
     )
-    // The table comes from Kafka 4.3, and this setting from 4.4.
-    covered.add('errors.deadletterqueue.group.enable')
+    // The table comes from Kafka 4.3, and these settings from 4.4.
+    covered.add('errors.deadletterqueue.group.enable').add('max.decompressed.message.bytes')
+    covered.add('remote.copy.lag.ms').add('remote.copy.lag.bytes')
     const missing = TOPIC_SETTINGS.filter(({ name }) => !covered.has(name) && !own.test(name))
     expect(missing.map(({ name }) => name)).toEqual([])
   })

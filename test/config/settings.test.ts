@@ -17,7 +17,7 @@ const map = (entries: Record<string, string>) => new Map(Object.entries(entries)
 const topicConfigFault = (configs: ReadonlyMap<string, string>) =>
   new Settings().topicFault(configs)
 
-/** Every topic setting of Kafka 4.3, with its default. */
+/** Every topic setting of Kafka 4.4, with its default. */
 const KAFKA: Record<string, string> = {
   'cleanup.policy': 'delete',
   'compression.gzip.level': '-1',
@@ -33,6 +33,7 @@ const KAFKA: Record<string, string> = {
   'local.retention.bytes': '-2',
   'local.retention.ms': '-2',
   'max.compaction.lag.ms': LONG_MAX,
+  'max.decompressed.message.bytes': '2147483639',
   'max.message.bytes': '1048588',
   'message.timestamp.after.max.ms': '3600000',
   'message.timestamp.before.max.ms': LONG_MAX,
@@ -41,6 +42,8 @@ const KAFKA: Record<string, string> = {
   'min.compaction.lag.ms': '0',
   'min.insync.replicas': '1',
   preallocate: 'false',
+  'remote.copy.lag.bytes': '-1',
+  'remote.copy.lag.ms': '0',
   'remote.log.copy.disable': 'false',
   'remote.log.delete.on.disable': 'false',
   'remote.storage.enable': 'false',

@@ -116,7 +116,7 @@ describe.for(schemas.map((schema) => [schema.name, schema] as const))('%s', ([, 
 })
 
 test('every API and version is covered', () => {
-  expect(apis.length).toBe(77)
+  expect(apis.length).toBe(79)
   expect(cases.length).toBeGreaterThan(400)
 })
 

@@ -1,5 +1,6 @@
 // ApiVersions returns the supported APIs and the cluster's finalized features.
-// v1 throttle time · v3 flexible, client name, features (KIP-584) · v4 features from level 0.
+// v1 throttle time · v3 flexible, client name, features (KIP-584) · v4 features from level 0 ·
+// v5 names the broker that the client means to reach (KIP-1242).
 //
 // A request with a newer version gets a v0 body with UNSUPPORTED_VERSION and this API's range, so
 // the client can retry. The response header is always v0 (KIP-511).
@@ -26,7 +27,7 @@ import type { RequestContext } from './shared/handler.ts'
 import type { Api } from './shared/api.ts'
 import { unrestricted } from './shared/access-rule.ts'
 
-const RANGE = { key: 18, minVersion: 0, maxVersion: 4 }
+const RANGE = { key: 18, minVersion: 0, maxVersion: 5 }
 
 /** A feature and the levels that this build supports. */
 export interface SupportedFeature {
@@ -41,6 +42,7 @@ export interface ApiVersionsDeps {
   readonly served: readonly ApiVersion[]
   readonly features: readonly SupportedFeature[]
   readonly image: () => ClusterImage
+  readonly selfId: number
   /** Returns the levels that are reported without being stored. */
   readonly offered?: () => readonly FeatureUpdate[]
 }
@@ -71,6 +73,10 @@ export const apiVersions = (
       software.version = clientSoftwareVersion
     }
     const image = deps.image()
+    const { clusterId, nodeId } = request
+    if ((clusterId === null) !== (nodeId === -1)) return { errorCode: ErrorCode.INVALID_REQUEST }
+    if (clusterId !== null && (clusterId !== image.clusterId || nodeId !== deps.selfId))
+      return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED }
     const { features } = image.state
     const levels = new Map([...features.keys()].map((name) => [name, features.get(name) ?? 0]))
     for (const { name, level } of deps.offered?.() ?? []) if (level > 0) levels.set(name, level)
@@ -93,7 +99,7 @@ export const apiVersions = (
 export const apiVersionsApi: Api = {
   ...RANGE,
   access: unrestricted('Clients need it before they authenticate'),
-  bind({ image, gates }, apis) {
+  bind({ image, gates, selfId }, apis) {
     const served = apis.map(({ key, minVersion, maxVersion }) => ({
       apiKey: key,
       minVersion,
@@ -109,7 +115,7 @@ export const apiVersionsApi: Api = {
       ...FIXED_FEATURES,
       ...OFFERED_FEATURES.map((feature) => ({ name: feature.name, level: gates.level(feature) })),
     ]
-    const handler = apiVersions({ served, features, image, offered })
+    const handler = apiVersions({ served, features, image, offered, selfId })
     const supported = serve(RANGE, apiVersionsRequest, apiVersionsResponse, handler)
     return {
       ...supported,

@@ -101,6 +101,7 @@ export function topicRules(values: TopicSettings): TopicRules {
   return {
     maxBytes: values.messageBytesMax,
     decompressedMax: Math.max(DECOMPRESSED_MIN, values.messageBytesMax * 4),
+    recordBytesMax: values.recordBytesMax,
     compacted: values.isCompacting,
     timestampType: values.timestampType === 'LogAppendTime' ? 'append' : 'create',
     beforeMaxMs: values.timestampBeforeMaxMs,

@@ -94,7 +94,7 @@ const IGNORED_BY_REASON: readonly (readonly [reason: string, names: string])[] =
   ],
   [
     'the group coordinator serves all protocols and needs no tuning',
-    `group.coordinator.append.linger.ms
+    `group.coordinator.append.linger.ms group.consumer.assignor.offload.enable
      group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
      group.coordinator.rebalance.protocols group.share.* group.streams.*`,
   ],

@@ -50,6 +50,9 @@ function membership(type: string): GroupSetting[] {
       0,
       15_000,
     ),
+    rowsOf('boolean')(`${type}.assignor.offload.enable`, 'true', 'Whether a thread assigns.', {
+      noEffect: 'The coordinator computes assignments itself.',
+    }),
   ]
 }
 
@@ -108,7 +111,19 @@ const share: readonly GroupSetting[] = [
   ),
 ]
 
+const NO_WARM_UP = { min: 0, noEffect: 'The assignor plans no warm-up tasks.' }
+
 const streams: readonly GroupSetting[] = [
+  string('streams.assignor.name', 'sticky', 'The task assignor.', {
+    oneOf: ['sticky'],
+    noEffect: 'It is the only assignor.',
+  }),
+  rowsOf('list')('streams.rack.aware.assignment.tags', '', 'Client tags that spread standbys.', {
+    noEffect: 'The assignor ignores client tags.',
+  }),
+  int('streams.num.warmup.replicas', 2, 'Maximum warm-up tasks.', NO_WARM_UP),
+  int('streams.task.offset.interval.ms', 60_000, 'How often tasks report offsets.', NO_WARM_UP),
+  rowsOf('long')('streams.acceptable.recovery.lag', 10_000, 'Lag of a warm task.', NO_WARM_UP),
   inheriting(
     int('streams.num.standby.replicas', 0, 'Standby replicas of each stateful task.', { min: 0 }),
     null,

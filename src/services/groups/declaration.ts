@@ -23,6 +23,7 @@ import { consumerGroupHeartbeatApi } from './broker/kafka/68-consumer-group-hear
 import { consumerGroupDescribeApi } from './broker/kafka/69-consumer-group-describe.ts'
 import { streamsGroupHeartbeatApi } from './broker/kafka/88-streams-group-heartbeat.ts'
 import { streamsGroupDescribeApi } from './broker/kafka/89-streams-group-describe.ts'
+import { topologyDescriptionApi } from './broker/kafka/93-topology-description.ts'
 import { modernPorts } from './broker/modern-ports.ts'
 import { GroupCoordinator } from './core/coordinator.ts'
 
@@ -49,6 +50,7 @@ export const groupService: Declaration<GroupParts> = {
     consumerGroupDescribeApi,
     streamsGroupHeartbeatApi,
     streamsGroupDescribeApi,
+    topologyDescriptionApi,
   ],
   topics: [{ name: OFFSETS_TOPIC }],
   open({ ports, settings, member, log, services }) {

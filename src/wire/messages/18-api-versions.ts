@@ -7,18 +7,22 @@ import type { Field, Schema } from '../schema.ts'
 export interface ApiVersionsRequest {
   readonly clientSoftwareName: string
   readonly clientSoftwareVersion: string
+  readonly clusterId: string | null
+  readonly nodeId: number
 }
 
-/** ApiVersionsRequest, versions 0 to 4, flexible from 3. */
+/** ApiVersionsRequest, versions 0 to 5, flexible from 3. */
 export const apiVersionsRequest: Schema<ApiVersionsRequest> = {
   name: 'ApiVersionsRequest',
   key: 18,
   min: 0,
-  max: 4,
+  max: 5,
   flexibleFrom: 3,
   fields: [
     ['clientSoftwareName', 'string', { from: 3 }],
     ['clientSoftwareVersion', 'string', { from: 3 }],
+    ['clusterId', 'string', { from: 5, nullFrom: 5, default: null }],
+    ['nodeId', 'int32', { from: 5, default: -1 }],
   ],
 }
 
@@ -70,12 +74,12 @@ const finalizedFeatureKeyFields: readonly Field[] = [
   ['minVersionLevel', 'int16', { from: 3 }],
 ]
 
-/** ApiVersionsResponse, versions 0 to 4, flexible from 3. */
+/** ApiVersionsResponse, versions 0 to 5, flexible from 3. */
 export const apiVersionsResponse: Schema<ApiVersionsResponse> = {
   name: 'ApiVersionsResponse',
   key: 18,
   min: 0,
-  max: 4,
+  max: 5,
   flexibleFrom: 3,
   fields: [
     ['errorCode', 'int16'],

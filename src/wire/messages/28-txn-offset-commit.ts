@@ -9,7 +9,7 @@ export interface TxnOffsetCommitRequest {
   readonly groupId: string
   readonly producerId: number
   readonly producerEpoch: number
-  readonly generationId: number
+  readonly generationIdOrMemberEpoch: number
   readonly memberId: string
   readonly groupInstanceId: string | null
   readonly topics: readonly TxnOffsetCommitRequestTopic[]
@@ -18,6 +18,7 @@ export interface TxnOffsetCommitRequest {
 /** Part of TxnOffsetCommitRequest. */
 export interface TxnOffsetCommitRequestTopic {
   readonly name: string
+  readonly topicId: string
   readonly partitions: readonly TxnOffsetCommitRequestPartition[]
 }
 
@@ -36,23 +37,24 @@ const txnOffsetCommitRequestPartitionFields: readonly Field[] = [
   ['committedMetadata', 'string', { nullFrom: 0 }],
 ]
 const txnOffsetCommitRequestTopicFields: readonly Field[] = [
-  ['name', 'string'],
+  ['name', 'string', { to: 5 }],
+  ['topicId', 'uuid', { from: 6 }],
   ['partitions', '[]struct', { fields: txnOffsetCommitRequestPartitionFields }],
 ]
 
-/** TxnOffsetCommitRequest, versions 0 to 5, flexible from 3. */
+/** TxnOffsetCommitRequest, versions 0 to 6, flexible from 3. */
 export const txnOffsetCommitRequest: Schema<TxnOffsetCommitRequest> = {
   name: 'TxnOffsetCommitRequest',
   key: 28,
   min: 0,
-  max: 5,
+  max: 6,
   flexibleFrom: 3,
   fields: [
     ['transactionalId', 'string'],
     ['groupId', 'string'],
     ['producerId', 'int64'],
     ['producerEpoch', 'int16'],
-    ['generationId', 'int32', { from: 3, default: -1 }],
+    ['generationIdOrMemberEpoch', 'int32', { from: 3, default: -1 }],
     ['memberId', 'string', { from: 3 }],
     ['groupInstanceId', 'string', { from: 3, nullFrom: 3, default: null }],
     ['topics', '[]struct', { fields: txnOffsetCommitRequestTopicFields }],
@@ -68,6 +70,7 @@ export interface TxnOffsetCommitResponse {
 /** Part of TxnOffsetCommitResponse. */
 export interface TxnOffsetCommitResponseTopic {
   readonly name: string
+  readonly topicId: string
   readonly partitions: readonly TxnOffsetCommitResponsePartition[]
 }
 
@@ -82,16 +85,17 @@ const txnOffsetCommitResponsePartitionFields: readonly Field[] = [
   ['errorCode', 'int16'],
 ]
 const txnOffsetCommitResponseTopicFields: readonly Field[] = [
-  ['name', 'string'],
+  ['name', 'string', { to: 5 }],
+  ['topicId', 'uuid', { from: 6 }],
   ['partitions', '[]struct', { fields: txnOffsetCommitResponsePartitionFields }],
 ]
 
-/** TxnOffsetCommitResponse, versions 0 to 5, flexible from 3. */
+/** TxnOffsetCommitResponse, versions 0 to 6, flexible from 3. */
 export const txnOffsetCommitResponse: Schema<TxnOffsetCommitResponse> = {
   name: 'TxnOffsetCommitResponse',
   key: 28,
   min: 0,
-  max: 5,
+  max: 6,
   flexibleFrom: 3,
   fields: [
     ['throttleTimeMs', 'int32'],

@@ -8,12 +8,12 @@ export interface DeleteGroupsRequest {
   readonly groupsNames: readonly string[]
 }
 
-/** DeleteGroupsRequest, versions 0 to 2, flexible from 2. */
+/** DeleteGroupsRequest, versions 0 to 3, flexible from 2. */
 export const deleteGroupsRequest: Schema<DeleteGroupsRequest> = {
   name: 'DeleteGroupsRequest',
   key: 42,
   min: 0,
-  max: 2,
+  max: 3,
   flexibleFrom: 2,
   fields: [['groupsNames', '[]string']],
 }
@@ -28,19 +28,21 @@ export interface DeleteGroupsResponse {
 export interface DeletableGroupResult {
   readonly groupId: string
   readonly errorCode: number
+  readonly errorMessage: string | null
 }
 
 const deletableGroupResultFields: readonly Field[] = [
   ['groupId', 'string'],
   ['errorCode', 'int16'],
+  ['errorMessage', 'string', { from: 3, nullFrom: 3, default: null }],
 ]
 
-/** DeleteGroupsResponse, versions 0 to 2, flexible from 2. */
+/** DeleteGroupsResponse, versions 0 to 3, flexible from 2. */
 export const deleteGroupsResponse: Schema<DeleteGroupsResponse> = {
   name: 'DeleteGroupsResponse',
   key: 42,
   min: 0,
-  max: 2,
+  max: 3,
   flexibleFrom: 2,
   fields: [
     ['throttleTimeMs', 'int32'],

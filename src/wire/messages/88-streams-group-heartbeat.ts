@@ -123,12 +123,12 @@ const taskOffsetFields: readonly Field[] = [
   ['offset', 'int64'],
 ]
 
-/** StreamsGroupHeartbeatRequest, version 0, flexible from 0. */
+/** StreamsGroupHeartbeatRequest, versions 0 to 1, flexible from 0. */
 export const streamsGroupHeartbeatRequest: Schema<StreamsGroupHeartbeatRequest> = {
   name: 'StreamsGroupHeartbeatRequest',
   key: 88,
   min: 0,
-  max: 0,
+  max: 1,
   flexibleFrom: 0,
   fields: [
     ['groupId', 'string'],
@@ -175,12 +175,14 @@ export interface StreamsGroupHeartbeatResponse {
   readonly memberId: string
   readonly memberEpoch: number
   readonly heartbeatIntervalMs: number
-  readonly acceptableRecoveryLag: number
+  readonly acceptableRecoveryLagLegacy: number
   readonly taskOffsetIntervalMs: number
+  readonly acceptableRecoveryLag: number
   readonly status: readonly Status[] | null
   readonly activeTasks: readonly StreamsGroupHeartbeatResponseTaskIds[] | null
   readonly standbyTasks: readonly StreamsGroupHeartbeatResponseTaskIds[] | null
   readonly warmupTasks: readonly StreamsGroupHeartbeatResponseTaskIds[] | null
+  readonly topologyDescriptionRequired: boolean
   readonly endpointInformationEpoch: number
   readonly partitionsByUserEndpoint: readonly EndpointToPartitions[] | null
 }
@@ -238,12 +240,12 @@ const endpointToPartitionsFields: readonly Field[] = [
   ['standbyPartitions', '[]struct', { fields: topicPartitionFields }],
 ]
 
-/** StreamsGroupHeartbeatResponse, version 0, flexible from 0. */
+/** StreamsGroupHeartbeatResponse, versions 0 to 1, flexible from 0. */
 export const streamsGroupHeartbeatResponse: Schema<StreamsGroupHeartbeatResponse> = {
   name: 'StreamsGroupHeartbeatResponse',
   key: 88,
   min: 0,
-  max: 0,
+  max: 1,
   flexibleFrom: 0,
   fields: [
     ['throttleTimeMs', 'int32'],
@@ -252,8 +254,9 @@ export const streamsGroupHeartbeatResponse: Schema<StreamsGroupHeartbeatResponse
     ['memberId', 'string'],
     ['memberEpoch', 'int32'],
     ['heartbeatIntervalMs', 'int32'],
-    ['acceptableRecoveryLag', 'int32'],
+    ['acceptableRecoveryLagLegacy', 'int32', { to: 0 }],
     ['taskOffsetIntervalMs', 'int32'],
+    ['acceptableRecoveryLag', 'int64', { from: 1, default: -1 }],
     ['status', '[]struct', { nullFrom: 0, fields: statusFields }],
     [
       'activeTasks',
@@ -270,6 +273,7 @@ export const streamsGroupHeartbeatResponse: Schema<StreamsGroupHeartbeatResponse
       '[]struct',
       { nullFrom: 0, default: null, fields: streamsGroupHeartbeatResponseTaskIdsFields },
     ],
+    ['topologyDescriptionRequired', 'bool', { from: 1 }],
     ['endpointInformationEpoch', 'int32'],
     [
       'partitionsByUserEndpoint',

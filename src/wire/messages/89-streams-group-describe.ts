@@ -7,18 +7,20 @@ import type { Field, Schema } from '../schema.ts'
 export interface StreamsGroupDescribeRequest {
   readonly groupIds: readonly string[]
   readonly includeAuthorizedOperations: boolean
+  readonly includeTopologyDescription: boolean
 }
 
-/** StreamsGroupDescribeRequest, version 0, flexible from 0. */
+/** StreamsGroupDescribeRequest, versions 0 to 1, flexible from 0. */
 export const streamsGroupDescribeRequest: Schema<StreamsGroupDescribeRequest> = {
   name: 'StreamsGroupDescribeRequest',
   key: 89,
   min: 0,
-  max: 0,
+  max: 1,
   flexibleFrom: 0,
   fields: [
     ['groupIds', '[]string'],
     ['includeAuthorizedOperations', 'bool'],
+    ['includeTopologyDescription', 'bool', { from: 1 }],
   ],
 }
 
@@ -39,6 +41,9 @@ export interface DescribedGroup {
   readonly topology: Topology | null
   readonly members: readonly Member[]
   readonly authorizedOperations: number
+  readonly topologyDescription: TopologyDescription | null
+  readonly topologyDescriptionStatus: number
+  readonly assignorName: string | null
 }
 
 /** Part of StreamsGroupDescribeResponse. */
@@ -115,6 +120,34 @@ export interface TaskIds {
   readonly partitions: readonly number[]
 }
 
+/** Part of StreamsGroupDescribeResponse. */
+export interface TopologyDescription {
+  readonly subtopologies: readonly TopologyDescriptionSubtopology[]
+  readonly globalStores: readonly TopologyDescriptionGlobalStore[]
+}
+
+/** Part of StreamsGroupDescribeResponse. */
+export interface TopologyDescriptionSubtopology {
+  readonly subtopologyId: string
+  readonly nodes: readonly TopologyDescriptionNode[]
+}
+
+/** Part of StreamsGroupDescribeResponse. */
+export interface TopologyDescriptionNode {
+  readonly name: string
+  readonly nodeType: number
+  readonly sourceTopics: readonly string[]
+  readonly sinkTopic: string | null
+  readonly stores: readonly string[]
+  readonly successors: readonly string[]
+}
+
+/** Part of StreamsGroupDescribeResponse. */
+export interface TopologyDescriptionGlobalStore {
+  readonly source: TopologyDescriptionNode
+  readonly processor: TopologyDescriptionNode
+}
+
 const keyValueFields: readonly Field[] = [
   ['key', 'string'],
   ['value', 'string'],
@@ -171,6 +204,26 @@ const memberFields: readonly Field[] = [
   ['targetAssignment', 'struct', { fields: assignmentFields }],
   ['isClassic', 'bool'],
 ]
+const topologyDescriptionNodeFields: readonly Field[] = [
+  ['name', 'string', { from: 1 }],
+  ['nodeType', 'int8', { from: 1 }],
+  ['sourceTopics', '[]string', { from: 1 }],
+  ['sinkTopic', 'string', { from: 1, nullFrom: 1, default: null }],
+  ['stores', '[]string', { from: 1 }],
+  ['successors', '[]string', { from: 1 }],
+]
+const topologyDescriptionSubtopologyFields: readonly Field[] = [
+  ['subtopologyId', 'string', { from: 1 }],
+  ['nodes', '[]struct', { from: 1, fields: topologyDescriptionNodeFields }],
+]
+const topologyDescriptionGlobalStoreFields: readonly Field[] = [
+  ['source', 'struct', { from: 1, fields: topologyDescriptionNodeFields }],
+  ['processor', 'struct', { from: 1, fields: topologyDescriptionNodeFields }],
+]
+const topologyDescriptionFields: readonly Field[] = [
+  ['subtopologies', '[]struct', { from: 1, fields: topologyDescriptionSubtopologyFields }],
+  ['globalStores', '[]struct', { from: 1, fields: topologyDescriptionGlobalStoreFields }],
+]
 const describedGroupFields: readonly Field[] = [
   ['errorCode', 'int16'],
   ['errorMessage', 'string', { nullFrom: 0, default: null }],
@@ -181,14 +234,21 @@ const describedGroupFields: readonly Field[] = [
   ['topology', 'struct', { nullFrom: 0, default: null, fields: topologyFields }],
   ['members', '[]struct', { fields: memberFields }],
   ['authorizedOperations', 'int32', { default: -2147483648 }],
+  [
+    'topologyDescription',
+    'struct',
+    { from: 1, nullFrom: 1, default: null, fields: topologyDescriptionFields },
+  ],
+  ['topologyDescriptionStatus', 'int8', { from: 1 }],
+  ['assignorName', 'string', { from: 1, nullFrom: 1, default: null }],
 ]
 
-/** StreamsGroupDescribeResponse, version 0, flexible from 0. */
+/** StreamsGroupDescribeResponse, versions 0 to 1, flexible from 0. */
 export const streamsGroupDescribeResponse: Schema<StreamsGroupDescribeResponse> = {
   name: 'StreamsGroupDescribeResponse',
   key: 89,
   min: 0,
-  max: 0,
+  max: 1,
   flexibleFrom: 0,
   fields: [
     ['throttleTimeMs', 'int32'],

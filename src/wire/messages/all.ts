@@ -168,6 +168,14 @@ import {
   deleteShareGroupOffsetsRequest,
   deleteShareGroupOffsetsResponse,
 } from './92-delete-share-group-offsets.ts'
+import {
+  streamsGroupTopologyDescriptionUpdateRequest,
+  streamsGroupTopologyDescriptionUpdateResponse,
+} from './93-streams-group-topology-description-update.ts'
+import {
+  unregisterControllerRequest,
+  unregisterControllerResponse,
+} from './94-unregister-controller.ts'
 
 /** Name, request and response of each API. */
 export const allMessages: readonly (readonly [string, Schema<unknown>, Schema<unknown>])[] = [
@@ -280,4 +288,10 @@ export const allMessages: readonly (readonly [string, Schema<unknown>, Schema<un
   ],
   ['AlterShareGroupOffsets', alterShareGroupOffsetsRequest, alterShareGroupOffsetsResponse],
   ['DeleteShareGroupOffsets', deleteShareGroupOffsetsRequest, deleteShareGroupOffsetsResponse],
+  [
+    'StreamsGroupTopologyDescriptionUpdate',
+    streamsGroupTopologyDescriptionUpdateRequest,
+    streamsGroupTopologyDescriptionUpdateResponse,
+  ],
+  ['UnregisterController', unregisterControllerRequest, unregisterControllerResponse],
 ]

@@ -216,7 +216,7 @@ const GROUPS: readonly Row[] = [
   row(Api.txnOffsetCommit, 'TransactionalId.Write=53 Group.Read=30 Topic.Read=29', (f) => ({
     transactionalId: f.fresh,
     groupId: f.groupId,
-    topics: [{ name: f.name, partitions }],
+    topics: [{ name: f.name, topicId: f.topicId, partitions }],
   })),
   row(Api.offsetFetch, 'Group.Describe=30 Topic.Describe=29', ({ groupId, name, topicId }) => {
     const group = { groupId, topics: [{ name, topicId, partitionIndexes: [0] }] }
@@ -260,6 +260,7 @@ const GROUPS: readonly Row[] = [
     groupId,
     topology: { subtopologies: [{ sourceTopics: [name] }] },
   })),
+  row(Api.topologyDescription, 'Group.Read=30', ({ groupId }) => ({ groupId })),
   row(Api.streamsGroupDescribe, 'Group.Describe=30', (f) => ({ groupIds: [f.groupId] })),
   row(Api.listGroups, 'Cluster.Describe|Group.Describe=hidden', none, { lists: 'groupId' }),
   row(Api.deleteGroups, 'Group.Delete=30', (f) => ({ groupsNames: [f.groupId] }), { changes }),
@@ -325,6 +326,7 @@ const CLUSTER: readonly Row[] = [
   row(Api.updateFeatures, 'Cluster.Alter=31', none),
   row(Api.unregisterBroker, 'Cluster.Alter=31', () => ({ brokerId: 1 })),
   row(Api.addRaftVoter, 'Cluster.Alter=31', () => ({ voterId: 1 })),
+  row(Api.unregisterController, 'Cluster.Alter=31', () => ({ controllerId: 1 })),
   row(Api.removeRaftVoter, 'Cluster.Alter=31', () => ({ voterId: 1 })),
   row(Api.describeReplicas, 'Cluster.Describe=31', () => ({ includeMetadata: true })),
   row(Api.alterCluster, 'Cluster.Alter=31', () => ({ action: 4 })),

@@ -23,7 +23,7 @@ const client = { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.15.
 
 const start = (features: readonly SupportedFeature[] = []) => {
   const { log, image } = world()
-  const handler = apiVersions({ served, features, image })
+  const handler = apiVersions({ served, features, image, selfId: 1 })
   return { log, api: { request: apiVersionsRequest, response: apiVersionsResponse, handler } }
 }
 
@@ -41,7 +41,19 @@ describe('ApiVersions', () => {
     encode(apiVersionsResponse, 0, tooNewApiVersions(served), writer)
     const { errorCode, apiKeys } = decode(apiVersionsResponse, 0, new Reader(writer.bytes()))
     expect(errorCode).toBe(ErrorCode.UNSUPPORTED_VERSION)
-    expect(apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 4 }])
+    expect(apiKeys).toEqual([{ apiKey: 18, minVersion: 0, maxVersion: 5 }])
+  })
+
+  it('sends a client that means another broker back to its bootstrap servers', async () => {
+    const { api, log } = start()
+    const codeOf = async (clusterId: string | null, nodeId: number): Promise<number> =>
+      (await ask(api, 5, { ...client, clusterId, nodeId })).errorCode
+    const own = log.current.clusterId
+    expect(await codeOf(own, 1)).toBe(0)
+    expect(await codeOf(own, 2)).toBe(ErrorCode.REBOOTSTRAP_REQUIRED)
+    expect(await codeOf('other', 1)).toBe(ErrorCode.REBOOTSTRAP_REQUIRED)
+    expect(await codeOf(own, -1)).toBe(ErrorCode.INVALID_REQUEST)
+    expect(await codeOf(null, 1)).toBe(ErrorCode.INVALID_REQUEST)
   })
 
   it('refuses a client whose name or version is no name, from v3 on [V2]', async () => {

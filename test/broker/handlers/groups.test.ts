@@ -273,7 +273,7 @@ describe('DescribeGroups, ListGroups and DeleteGroups', () => {
     })
     await leave(0, { groupId: 'g', memberId }, broker.clock)
     const reply = await remove(version, request, broker.clock)
-    expect(reply.results[0]).toEqual({ groupId: 'g', errorCode: 0 })
+    expect(reply.results[0]).toEqual({ groupId: 'g', errorCode: 0, errorMessage: null })
   })
 
   test('all return an error when the coordinator is unavailable [G19]', async () => {

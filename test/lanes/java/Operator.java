@@ -15,7 +15,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.common.utils.Exit;
 
 public final class Operator {
-  static final String CONFIGS = "kafka.admin.ConfigCommand";
+  static final String CONFIGS = "org.apache.kafka.tools.ConfigCommand";
   static final String FEATURES = "org.apache.kafka.tools.FeatureCommand";
   static final String METRICS = "org.apache.kafka.tools.ClientMetricsCommand";
   static final ByteArrayOutputStream printed = new ByteArrayOutputStream();

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the Java clients and command-line tools of Apache Kafka 4.3.1. Needs JDK 17, mvn, and Maven
+# Tests the Java clients and command-line tools of Apache Kafka 4.4.0. Needs JDK 17, mvn, and Maven
 # Central on the first run.
 set -euo pipefail
 LANE_BROKERS=${LANE_BROKERS:-3}
@@ -47,11 +47,11 @@ try 'kafka-topics --list' '^t$' $tools.TopicCommand "${b[@]}" --list
 try 'kafka-topics --describe' 'PartitionCount: 3.*retention.ms=86400000' \
   $tools.TopicCommand "${b[@]}" --describe --topic t
 try 'kafka-topics --alter' '' $tools.TopicCommand "${b[@]}" --alter --topic t --partitions 4
-try 'kafka-configs --alter' 'Completed updating config' kafka.admin.ConfigCommand "${b[@]}" --alter \
+try 'kafka-configs --alter' 'Completed updating config' $tools.ConfigCommand "${b[@]}" --alter \
   --entity-type topics --entity-name t --add-config segment.bytes=1048576
-try 'kafka-configs --describe' 'segment.bytes=1048576' kafka.admin.ConfigCommand "${b[@]}" --describe \
+try 'kafka-configs --describe' 'segment.bytes=1048576' $tools.ConfigCommand "${b[@]}" --describe \
   --entity-type topics --entity-name t
-try 'kafka-configs --describe --all of the broker' 'log.retention' kafka.admin.ConfigCommand "${b[@]}" \
+try 'kafka-configs --describe --all of the broker' 'log.retention' $tools.ConfigCommand "${b[@]}" \
   --describe --all --entity-type brokers --entity-name 1
 try 'kafka-producer-perf-test' '20000 records sent' $tools.ProducerPerformance \
   --bootstrap-server "$BOOTSTRAP" --topic t --num-records 20000 --record-size 100 --throughput -1
@@ -82,6 +82,8 @@ try 'kafka-delete-records' 'low_watermark: 1' $tools.DeleteRecordsCommand "${b[@
 try 'kafka-broker-api-versions' 'Produce\(0\): 0 to 13 \[usable: 13\]' \
   $tools.BrokerApiVersionsCommand "${b[@]}"
 try 'kafka-cluster cluster-id' 'Cluster ID: ' $tools.ClusterTool cluster-id "${b[@]}"
+try 'kafka-topics --create with the settings of 4.4' 'Created topic' $tools.TopicCommand "${b[@]}" \
+  --create --topic new --config max.decompressed.message.bytes=9000 --config remote.copy.lag.ms=1000
 try 'kafka-log-dirs' '"partition":"lines-0"' $tools.LogDirsCommand "${b[@]}" --describe
 try 'kafka-groups --list' '' $tools.GroupsCommand "${b[@]}" --list
 if [ "$LANE_BROKERS" -ge 3 ]; then

@@ -92,7 +92,7 @@ async function checkClients(login: string): Promise<void> {
 /** Kafka's tools and Stratalog's commands must see each other's changes. */
 async function checkTools(): Promise<void> {
   const acls = tool('org.apache.kafka.tools.AclCommand')
-  const configs = tool('kafka.admin.ConfigCommand')
+  const configs = tool('org.apache.kafka.tools.ConfigCommand')
   const tokens = tool(
     'org.apache.kafka.tools.DelegationTokenCommand',
     'clients/billing',

@@ -79,6 +79,30 @@ async function boundsOf(c: SimCluster) {
   return must(partitions.byName(OFFSETS_TOPIC)?.leaders[0], 'The coordinator leads').offsets
 }
 
+test(
+  'version 6 names topics by id, and an unknown group by its own error',
+  world({ settings }, async (it, c) => {
+    const producer = await it.producer(2)
+    await stage(c, producer, 1)
+    const broker = await coordinatorOf(c)
+    const { id } = must(c.machine(broker).broker.member.image().topicByName('orders'), 'A topic')
+    const codeOf = async (version: number, topicId: string, more = {}): Promise<unknown> => {
+      const partitions = [{ partitionIndex: 0, committedOffset: 7 }]
+      const topics = [{ name: 'orders', topicId, partitions }]
+      const body = { ...producer.session, groupId, topics, ...more }
+      const response = await producer.client.call(broker, Api.txnOffsetCommit, version, body)
+      return response.topics[0]?.partitions[0]?.errorCode
+    }
+    const stranger = { groupId: 'other', generationIdOrMemberEpoch: 3 }
+    expect(await codeOf(6, id, stranger)).toBe(E.GROUP_ID_NOT_FOUND)
+    expect(await codeOf(5, id, stranger)).toBe(E.ILLEGAL_GENERATION)
+    expect(await codeOf(6, id.replace(/\w/g, '1'))).toBe(E.UNKNOWN_TOPIC_ID)
+    expect(await codeOf(6, id)).toBe(0)
+    expect(await producer.end(true)).toBe(0)
+    expect(await stable(c)).toBe(7)
+  }),
+)
+
 describe.each([1, 2])('Transaction version %i', (version) => {
   test(
     'a marker settles its own offsets and not those of the next transaction [T15]',

@@ -41,7 +41,10 @@ export interface Group {
 /** Partitions of one topic, or tasks of one subtopology. */
 type Numbered = readonly [name: string, partitions: readonly number[]]
 
-type Described<T> = Omit<T, 'errorCode' | 'errorMessage' | 'authorizedOperations'>
+type Described<T> = Omit<
+  T,
+  'errorCode' | 'errorMessage' | 'authorizedOperations' | `topologyDescription${string}`
+>
 
 /** Converts a classic group. */
 export function fromClassic(group: {
@@ -81,7 +84,7 @@ export function fromQueue(group: Described<share.DescribedGroup>): Group {
 }
 
 /** Converts a streams group (KIP-1071). */
-export function fromStreams(group: Described<streams.DescribedGroup>): Group {
+export function fromStreams(group: Omit<Described<streams.DescribedGroup>, 'assignorName'>): Group {
   const members = group.members.map((member) => ({
     ...identityOf(member),
     partitions: holding(inputsOf(member.assignment, group.topology)).partitions,

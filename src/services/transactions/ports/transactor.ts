@@ -52,3 +52,6 @@ export interface Transactor {
   /** Takes no abort signal, because a transaction that has begun must end at once. */
   transact(transaction: Transaction): Promise<TransactionResult>
 }
+
+/** The route that runs a transaction. */
+export const TRANSACTIONS_PATH = '/v1/transactions'

@@ -22,12 +22,14 @@ import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import { BatchWriter } from '../../../record/batch-writer.ts'
 import { murmur2 } from '../../../record/partitioner.ts'
-import { NO_OFFSET, type PlacedBatch, type TransactionResult } from '../ports/transactor.ts'
+import {
+  NO_OFFSET,
+  TRANSACTIONS_PATH,
+  type PlacedBatch,
+  type TransactionResult,
+} from '../ports/transactor.ts'
 import { encodedBatches } from './batches.ts'
 import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } from './request.ts'
-
-/** The route's path. */
-export const TRANSACTIONS_PATH = '/v1/transactions'
 
 const BODY_BYTES_MAX = 4 * MiB
 /** Other requests get a turn after the batches of this many records. */

@@ -1,11 +1,14 @@
-// The transaction route and its OpenAPI description.
+// The transaction route and its OpenAPI description. The first request loads handler.ts.
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JSON_TYPE, TRANSACTION_TYPE } from '../../../../edge/media-types.ts'
 import { Parser } from '../../../../edge/produce/parser.ts'
 import type { Route } from '../../../../edge/route.ts'
 import { TRANSACTION, TRANSACTION_RESULT } from '../../../../edge/schemas.ts'
 import type { TopicCache } from '../../../../edge/topic-cache.ts'
-import { TRANSACTIONS_PATH, handleTransaction } from './handler.ts'
+import { lazy } from '../../../flow/lazy.ts'
+import { TRANSACTIONS_PATH } from '../ports/transactor.ts'
+
+const code = lazy(() => import('./handler.ts'))
 
 /** Returns the transaction route. */
 export function transactionRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
@@ -47,7 +50,7 @@ export function transactionRoutes(deps: GatewayDeps, topics: TopicCache): Route[
         503: { description: 'This attempt was aborted. Retry with the same Idempotency-Key' },
         504: { description: 'The outcome is unknown. Retry with the same Idempotency-Key' },
       },
-      handle: (context) => handleTransaction(deps, topics, parser, context),
+      handle: async (context) => (await code()).handleTransaction(deps, topics, parser, context),
     },
   ]
 }

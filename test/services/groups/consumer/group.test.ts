@@ -104,7 +104,7 @@ describe('a member', () => {
       world.group?.checkCommit({ memberId, instanceId: null }, epoch, NO_TIME, true, { items: [] })
     expect([inTransaction('', -1), inTransaction('m1', 4)]).toEqual([
       0,
-      ErrorCode.ILLEGAL_GENERATION,
+      ErrorCode.STALE_MEMBER_EPOCH,
     ])
   })
 

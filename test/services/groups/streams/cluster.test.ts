@@ -88,7 +88,6 @@ class App {
       groupId,
       memberId,
       topics,
-      generationId: epoch,
       generationIdOrMemberEpoch: epoch,
     }
     const { errorCode } = await this.ask(async (to) => {
@@ -322,7 +321,6 @@ describe('A streams group', () => {
           ['42 A name or value', { memberId: 'x'.repeat(32_767) }],
           ['42 A name or value', { clientTags: [{ key: 'k', value: '\ufffd'.repeat(10_900) }] }],
           ['42 Static membership', { instanceId: 'i' }],
-          ['42 TaskOffsets', { taskOffsets: [] }],
           ['42 WarmupTasks are not', { warmupTasks: ALL }],
           ['42 Regular expressions', { topology: topologyOf({ sourceTopicRegex: ['.*'] }) }],
           ['42 RebalanceTimeoutMs', { rebalanceTimeoutMs: -1 }],

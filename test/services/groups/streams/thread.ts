@@ -62,7 +62,7 @@ export class Thread {
       ...{ clientId: 'client', clientHost: '/host', instanceId: null, rackId: null },
       ...{ rebalanceTimeoutMs: -1, topology: null, processId: null, userEndpoint: null },
       ...{ activeTasks: null, standbyTasks: null, warmupTasks: null, clientTags: null },
-      ...{ taskOffsets: null, taskEndOffsets: null, shutdownApplication: false },
+      ...{ taskOffsets: [], taskEndOffsets: [], shutdownApplication: false },
       endpointInformationEpoch: this.endpointsEpoch,
       ...(isNews && { ...this.owned, warmupTasks: [] }),
       ...(this.epoch === 0 && this.joins),

@@ -9,7 +9,7 @@ import {
 export const deleteGroupsApi: Api = defineAdminApi({
   key: 42,
   minVersion: 0,
-  maxVersion: 2,
+  maxVersion: 3,
   request: deleteGroupsRequest,
   response: deleteGroupsResponse,
   async handle(admin, { groupsNames }) {

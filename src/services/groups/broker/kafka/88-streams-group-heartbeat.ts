@@ -14,11 +14,14 @@ import type { Caller } from '../streams-groups.ts'
 
 const code = lazy(() => import('../streams-groups.ts'))
 
+/** Kafka's default. Without it, a member would send its task offsets with every heartbeat. */
+const TASK_OFFSET_INTERVAL_MS = 60_000
+
 /** The StreamsGroupHeartbeat API. */
 export const streamsGroupHeartbeatApi: Api = defineApi({
   key: 88,
   minVersion: 0,
-  maxVersion: 0,
+  maxVersion: 1,
   request: streamsGroupHeartbeatRequest,
   response: streamsGroupHeartbeatResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
@@ -29,7 +32,8 @@ export const streamsGroupHeartbeatApi: Api = defineApi({
       const createTopics: Caller['createTopics'] = (topics) =>
         adminFor(deps, access).topics.create(topics)
       const caller = { access, clock, groups, gates, background, createTopics }
-      return heartbeat(caller, { ...request, clientId, clientHost: hostOf(peer) })
+      const response = await heartbeat(caller, { ...request, clientId, clientHost: hostOf(peer) })
+      return { ...response, taskOffsetIntervalMs: TASK_OFFSET_INTERVAL_MS }
     }
   },
 })

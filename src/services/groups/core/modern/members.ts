@@ -71,7 +71,7 @@ export function checkMemberCommit(commit: MemberCommit): number {
     return epoch === memberEpoch || holding?.memberId === identity.memberId
   }
   if (epoch <= memberEpoch && scope.items.every(isValid)) return ErrorCode.NONE
-  return isTransactional ? ErrorCode.ILLEGAL_GENERATION : ErrorCode.STALE_MEMBER_EPOCH
+  return ErrorCode.STALE_MEMBER_EPOCH
 }
 
 /** Whether the assignment interval has passed since wall time `lastMs`, which is 0 for never. */

@@ -50,7 +50,10 @@ export interface Reply extends Partial<TaskLists> {
 }
 
 /** A group's description, and every topic that its topology names. */
-export interface StreamsDescription extends Omit<DescribedGroup, 'authorizedOperations'> {
+export interface StreamsDescription extends Omit<
+  DescribedGroup,
+  'authorizedOperations' | 'assignorName' | `topologyDescription${string}`
+> {
   readonly topics: readonly string[]
 }
 

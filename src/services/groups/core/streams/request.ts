@@ -1,5 +1,5 @@
-// Checks a StreamsGroupHeartbeat before it reaches its group. Like Kafka 4.3, the broker refuses
-// static members, regular expressions, warm-up tasks and task offsets. Clients log the messages, so
+// Checks a StreamsGroupHeartbeat before it reaches its group. The broker refuses static members,
+// regular expressions and warm-up tasks, and ignores task offsets. Clients log the messages, so
 // they are Kafka's.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import type * as wire from '../../../../wire/messages/88-streams-group-heartbeat.ts'
@@ -25,8 +25,6 @@ const hasLongText = (value: unknown): boolean =>
 
 function unsupported(request: Heartbeat): string | null {
   if (request.instanceId !== null) return 'Static membership is not yet supported.'
-  if (request.taskOffsets !== null) return 'TaskOffsets are not supported yet.'
-  if (request.taskEndOffsets !== null) return 'TaskEndOffsets are not supported yet.'
   if ((request.warmupTasks?.length ?? 0) > 0) return 'WarmupTasks are not supported yet.'
   const hasRegex = request.topology?.subtopologies.some((one) => one.sourceTopicRegex.length > 0)
   return hasRegex === true ? 'Regular expressions for source topics are not supported yet.' : null

@@ -1,7 +1,8 @@
 // TxnOffsetCommit adds a group's offsets to a producer's transaction. Unknown and unreadable topics
 // fail individually.
 // v2 leader epoch · v3 member and generation (KIP-447) · v4 TRANSACTION_ABORTABLE · v5 adds the
-// group's partition to the transaction, in place of AddOffsetsToTxn (KIP-890).
+// group's partition to the transaction, in place of AddOffsetsToTxn (KIP-890) · v6 topic ids, and
+// OffsetCommit's errors for members (KIP-1319).
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import type { Api } from '../../../../broker/handlers/shared/api.ts'
 import { defineApi } from '../../../../broker/handlers/shared/api.ts'
@@ -17,6 +18,7 @@ import { commitInTransaction } from '../../../groups/core/offset-service.ts'
 const LOAD_IN_PROGRESS_FROM = 2
 const ABORTABLE_FROM = 4
 const ADDS_FROM = 5
+const TOPIC_IDS_FROM = 6
 
 /** Replaces the codes that a version does not know. */
 function codeFor(code: number, version: number): number {
@@ -26,14 +28,15 @@ function codeFor(code: number, version: number): number {
   if (code === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS && version < LOAD_IN_PROGRESS_FROM) {
     return ErrorCode.COORDINATOR_NOT_AVAILABLE
   }
-  return code
+  const isOfMember = code === ErrorCode.STALE_MEMBER_EPOCH || code === ErrorCode.GROUP_ID_NOT_FOUND
+  return isOfMember && version < TOPIC_IDS_FROM ? ErrorCode.ILLEGAL_GENERATION : code
 }
 
 /** The TxnOffsetCommit API. */
 export const txnOffsetCommitApi: Api = defineApi({
   key: 28,
   minVersion: 0,
-  maxVersion: 5,
+  maxVersion: 6,
   request: txnOffsetCommitRequest,
   response: txnOffsetCommitResponse,
   access: {
@@ -44,8 +47,9 @@ export const txnOffsetCommitApi: Api = defineApi({
       if (denial === null) return null
       const { errorCode } = denial
       return {
-        topics: topics.map(({ name, partitions }) => ({
+        topics: topics.map(({ name, topicId, partitions }) => ({
           name,
+          topicId,
           partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
         })),
       }
@@ -57,16 +61,20 @@ export const txnOffsetCommitApi: Api = defineApi({
       const lookup = topicLookup(image)
       const requested = request.topics.map((topic) => ({
         ...topic,
-        known: readableTopic(lookup, access, topic.name),
+        known: readableTopic(
+          lookup,
+          access,
+          version >= TOPIC_IDS_FROM ? lookup.byId(topic.topicId)?.topic : topic.name,
+        ),
       }))
       const transaction = transactions.forOffsets(request, version >= ADDS_FROM)
       const topics = await commitTopics(requested, async (items) => {
         const commit = {
           groupId: request.groupId,
           member: { memberId: request.memberId, instanceId: request.groupInstanceId },
-          generation: request.generationId,
+          generation: request.generationIdOrMemberEpoch,
           retentionMs: -1,
-          unknownGroupCode: ErrorCode.ILLEGAL_GENERATION,
+          unknownGroupCode: ErrorCode.GROUP_ID_NOT_FOUND,
           items,
         }
         const codes = await commitInTransaction(groups, commit, transaction)
