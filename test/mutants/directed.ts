@@ -25,8 +25,8 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'slice-starts-topic-again': bug(
     'One request writes many',
-    'wire/fast/produce-request',
-    'this.#from?.topicsLeft === this.#topicsLeft',
+    'broker/kafka/produce-path',
+    'request.slice > 0',
     'false',
   ),
   'every-pack-leaves-early': bug(
