@@ -17,10 +17,9 @@ const CHECK_MS = 5_000
 const TABLES_MAX = 1_000
 const TABLE = /^\/v1\/tables\/[^/?]+(?=\/)/
 
+/** Requests share no promise and no signal, because a Worker forbids that. */
 interface Broker {
   readonly url: string
-  /** Ends its requests and streams once it is found to hang. */
-  hang: AbortController
 }
 
 /** The latest search for a table's leader. */
@@ -32,31 +31,27 @@ interface Search {
 /** Returns options whose `fetch` chooses a broker, and leaves one that fails. */
 export function overBrokers(options: BrokerOptions): ConnectOptions {
   const { fetch: send = fetch } = options
-  const brokers = options.urls.map((url) => ({ url: baseOf(url), hang: new AbortController() }))
+  const brokers = options.urls.map((url) => ({ url: baseOf(url) }))
   const [first] = brokers
   if (first === undefined) throw new TypeError('urls needs at least one broker')
   const searches = new Map<string, Search>()
-  let usual: Promise<Broker> | undefined
+  let usual: Broker | undefined
   let guesses = 0
 
   /** Throws unless the broker is ready. */
-  async function check(broker: Broker): Promise<Broker> {
-    const signal = AbortSignal.timeout(CHECK_MS)
-    const response = await send(`${broker.url}/readyz`, { signal }).catch((error: unknown) => {
-      if (!signal.aborted) throw error
-      leave(broker)
-      broker.hang.abort(error)
-      broker.hang = new AbortController()
-      throw error
-    })
+  async function check(broker: Broker, signal: AbortSignal): Promise<Broker> {
+    const response = await send(`${broker.url}/readyz`, { signal })
     const reason = await response.text()
     if (!response.ok) throw new Error(reason)
     return broker
   }
 
   /** A write to a broker that is down has an unknown outcome, so the brokers must answer first. */
-  const findReady = (): Promise<Broker> =>
-    Promise.any(brokers.map(check)).catch(() => brokers[guesses++ % brokers.length] ?? first)
+  const findReady = (given: AbortSignal): Promise<Broker> => {
+    const signal = AbortSignal.any([given, AbortSignal.timeout(CHECK_MS)])
+    const checks = brokers.map((broker) => check(broker, signal))
+    return Promise.any(checks).catch(() => brokers[guesses++ % brokers.length] ?? first)
+  }
 
   function leave(broker: Broker): void {
     usual = undefined
@@ -84,22 +79,35 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
   const request = async (given: string, init: RequestInit): Promise<Response> => {
     const path = given.substring(first.url.length)
     const table = TABLE.exec(path)?.[0]
-    const broker = (table && leaderOf(table, init)) || (await (usual ??= findReady()))
-    const signal = AbortSignal.any([init.signal ?? [], broker.hang.signal].flat())
+    const hang = new AbortController()
+    const signal = AbortSignal.any([init.signal ?? [], hang.signal].flat())
+    const broker = (table && leaderOf(table, init)) || (usual ??= await findReady(signal))
     const watch = (): void => {
-      void check(broker).catch(() => undefined)
+      const timeout = AbortSignal.timeout(CHECK_MS)
+      void check(broker, timeout).catch((error: unknown) => timeout.aborted && hang.abort(error))
       timer = setTimeout(watch, CHECK_MS)
     }
     let timer = setTimeout(watch, CHECK_MS)
+    const stop = (): void => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', stop)
+      if (hang.signal.aborted) leave(broker)
+    }
+    signal.addEventListener('abort', stop)
     try {
       const response = await send(broker.url + path, { ...init, signal })
       if (response.status >= 500) leave(broker)
-      return response
+      if (!response.body || !response.headers.get('content-type')?.includes('event-stream')) {
+        stop()
+        return response
+      }
+      const { readable, writable } = new TransformStream()
+      response.body.pipeTo(writable, { signal }).then(stop, stop)
+      return new Response(readable, response)
     } catch (error) {
+      stop()
       leave(broker)
       throw error
-    } finally {
-      clearTimeout(timer)
     }
   }
   return { ...options, url: first.url, fetch: request }

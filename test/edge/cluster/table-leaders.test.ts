@@ -48,3 +48,16 @@ test('a read leaves a broker that hangs, long before the idle timeout', async ()
   expect(await connectBrokers({ urls: ['http://a', 'http://b'], fetch }).topics()).toEqual([])
   expect(isHung).toBe(true)
 }, 50_000)
+
+test("a call's signal ends its search for a broker", async () => {
+  const signals: unknown[] = []
+  const caller = new AbortController()
+  const fetch = async (_: string, { signal }: RequestInit): Promise<Response> => {
+    caller.abort()
+    signals.push(signal?.aborted)
+    throw signal?.reason
+  }
+  const log = connectBrokers({ urls: ['http://a'], fetch })
+  await expect(log.read('orders', 0, { signal: caller.signal })).rejects.toThrow()
+  expect(signals[0]).toBe(true)
+})
