@@ -196,7 +196,8 @@ export class Follower {
       read.release()
     }
     if (read.parts.length > 0) this.#wake(null)
-    return read.end
+    // The brokers may have more than the archive, so the next read must ask them.
+    return read.isArchiveEnd === true && read.parts.length > 0 ? Infinity : read.end
   }
 
   /** Whether the state has entries that a restore or a loss has replaced with an offset gap. */

@@ -273,3 +273,27 @@ test('ClusterLog.append() refuses another leader epoch, also when it forwards', 
       })
     }
   }))
+
+test("a durable stream does not take the archive's end for its own", () =>
+  HttpFixture.run(
+    async (stage, cluster) => {
+      const send = (method: string, body: string): Promise<Response> =>
+        stage.builtIn(1)('/v1/stream/chat', {
+          method,
+          headers: { 'content-type': 'text/plain' },
+          body,
+        })
+      await send('PUT', 'old')
+      await cluster.sleep(20_000)
+      await send('POST', 'new')
+      for (const machine of cluster.machines) machine.kill()
+      const http = stage.standalone({ store: stage.store() })
+      const response = await http('/v1/stream/chat')
+      expect([response.status, await response.text()]).toEqual([
+        503,
+        expect.stringContaining('the archive ends'),
+      ])
+    },
+    {},
+    TIERED,
+  ))
