@@ -20,7 +20,7 @@ import {
   withPinnedSettings,
 } from './internal-topics.ts'
 import { unmetCondition, type Expected } from './tables.ts'
-import { serviceRecords } from './service-rules.ts'
+import { limitRecords, serviceRecords } from './service-rules.ts'
 
 /** Kafka's codes for config resource types. */
 export const ResourceType = {
@@ -339,7 +339,7 @@ export const alterConfigs = (
     const ofServices =
       target.owner === 'topic'
         ? serviceRecords(current, policy, { name, configs: next, partitions })
-        : []
+        : limitRecords(current, policy, next)
     if ('code' in ofServices) return ofServices
     const limit = SCOPES.get(change.resourceType)
     if (limit !== undefined && target.configs.size === 0 && next.size > 0) {

@@ -14,8 +14,8 @@ import { tableRecords } from './tables.ts'
 
 const RECORD_LIMIT = 'max.decompressed.message.bytes'
 
-/** An older leader would ignore the limit. */
-function limitRecords(
+/** The records that a topic's or a broker's limit needs. An older leader would ignore it. */
+export function limitRecords(
   image: ClusterImage,
   policy: ControllerPolicy,
   configs: ConfigMap,
