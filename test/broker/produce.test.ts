@@ -1,8 +1,9 @@
 // Tests Produce over the wire in every version. Each rejection test also checks that the log
 // contains no part of the batch.
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
+import { QuotaMeter } from '../../src/broker/kafka/quota-meter.ts'
 import { CODECS } from '../../src/ports/compression.ts'
 import { buildBatch } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
@@ -465,6 +466,21 @@ describe('a large request is appended in slices', () => {
       expect(valuesIn((await fetch(connection, own, 0)).records)).toEqual([...values, 'next'])
     }
     await Promise.all([run(client, -1), run(await lab.client(), 1)])
+  })
+
+  test('and a quota of request time is charged for each', async () => {
+    const own = await BrokerFixture.memory()
+    onTestFinished(() => own.close())
+    const metered = await own.client()
+    const to = await createTopic(metered)
+    const entity = [{ entityType: 'client-id', entityName: null }]
+    const entries = [{ entity, ops: [{ key: 'request_percentage', value: 1000 }] }]
+    await metered.call(Api.alterClientQuotas, 1, { entries })
+    const end = vi.spyOn(QuotaMeter.prototype, 'end')
+    onTestFinished(() => end.mockRestore())
+    const partitionData = Array(1001).fill({ index: 0, records: batchOf(['a']) })
+    await metered.call(Api.produce, 9, { acks: 1, topicData: [{ ...to, partitionData }] })
+    expect(end.mock.calls.length).toBeGreaterThan(5)
   })
 
   test('and other clients write between them', async () => {

@@ -387,8 +387,9 @@ export class KafkaConnection implements ConnectionHandler, ClientConnection {
       this.#host.evadedQuota(this.#identity)
     }
     if (apiKey !== PRODUCE) this.#request(bytes, at, end)
-    else if (!this.#produce(bytes, at, end)) return 'later'
+    const isDeferred = apiKey === PRODUCE && !this.#produce(bytes, at, end)
     this.meter?.end()
+    if (isDeferred) return 'later'
     return this.#canProceed() ? 'more' : 'stop'
   }
 

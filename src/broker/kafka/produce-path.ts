@@ -244,12 +244,13 @@ export class ProducePath {
     frame: ProduceFrame,
     topic: TopicEntry | null,
     request: BucketRequest,
+    hasMore: boolean,
   ): Promise<ProducedPartition> | null {
     const { acks, partition: index, timeoutMs, version } = this.#cursor
     if (topic?.storage !== 'bucket' || Math.abs(acks) > 1) return null
     const leastMs = this.#transactionalId === null ? UPLOAD_MS_MIN : 0
     const deadlineMs = this.#clock.monotonicMs() + Math.max(timeoutMs, leastMs)
-    const patience = { deadlineMs, requester: acks === 0 ? null : source }
+    const patience = { deadlineMs, requester: acks === 0 ? null : source, hasMore }
     const write = { topicId: topic.id, index, batchView: this.#batch(frame), version, ...patience }
     return request.write(write, this.#transactionalId).then((result) => {
       if (!('code' in result)) return { ...partitionError(index, ErrorCode.NONE), ...result }
@@ -502,6 +503,7 @@ export class ProducePath {
     const refused = this.#authorizeTransaction(source)
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs
     const uploads = this.#remote && (request.uploads ??= this.#beginUploads(source, frame))
+    const hasMore = request.slice < request.cuts.length
     const settle = (): void => this.#settle(source, request)
     for (let continues = request.slice > 0; cursor.nextTopic(); continues = false) {
       const topic = this.#topic(frame)
@@ -513,7 +515,7 @@ export class ProducePath {
         const index = cursor.partition
         const at = partitions.length
         const uploading =
-          denied === 0 && uploads ? this.#upload(source, frame, topic, uploads) : null
+          denied === 0 && uploads ? this.#upload(source, frame, topic, uploads, hasMore) : null
         if (uploading !== null) {
           partitions.push(partitionError(index, ErrorCode.REQUEST_TIMED_OUT))
           void uploading.then((result) => {
@@ -542,7 +544,8 @@ export class ProducePath {
         else leader.acknowledged(outcome.endOffset, deadlineMs, done)
       }
     }
-    if (request.slice++ < request.cuts.length) return
+    request.slice++
+    if (hasMore) return
     if (acks !== 0) request.slot = source.responses.take(frame.version, frame.correlationId)
     settle()
   }

@@ -74,7 +74,7 @@ export class QuotaMeter {
     this.#charge('request', this.#clock.monotonicMs() - this.#startMs)
   }
 
-  /** Charges the time that another thread spent on a request. */
+  /** Charges the time that another thread or a later turn spent on a request. */
   chargeThread(busyMs: number): void {
     this.#charge('request', busyMs)
   }

@@ -21,6 +21,8 @@ export interface BucketWrite extends PartitionIdentity {
   readonly deadlineMs: number
   /** The connection that waits for the response. The same holds once it has closed. */
   readonly requester?: { readonly closed: boolean } | null
+  /** Whether its request has another slice, whose batches should share the upload. */
+  readonly hasMore?: boolean
 }
 
 /** An acknowledged batch. */

@@ -4,6 +4,8 @@ import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { placeholderOf } from '../../../src/record/placeholder.ts'
 import { RETRIABLE } from '../../simulator/client.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
+import { batchOf } from '../../broker/fixture.ts'
+import { Api } from '../../broker/requests.ts'
 import { PROMPT, configure, disturbNext, packsOf, sequenced } from './support.ts'
 import { valuesOf, withFixture, type Fixture } from './support.ts'
 
@@ -174,4 +176,14 @@ test('a cluster without a shared store refuses the mode', () =>
   SimCluster.run({}, async ({ client }) => {
     const creating = client.createTopic('clicks', { configs: { 'storage.mode': 'bucket' } })
     await expect(creating).rejects.toThrow('needs a shared store')
+  }))
+
+test('the slices of a request share a pack, even if they are slow', () =>
+  withFixture({ brokers: 1, replicas: 1 }, async (site) => {
+    const { clock } = site.cluster.machine(1)
+    clock.turn = (run) => void clock.after(3, run)
+    const records = batchOf(['a'], { timestampMs: clock.wallMs() })
+    const topicData = [{ ...site.topic, partitionData: Array(600).fill({ index: 0, records }) }]
+    await site.client.call(1, Api.produce, 9, { acks: -1, timeoutMs: 30_000, topicData })
+    expect([packsOf(site).length, (await valuesOf(site)).length]).toEqual([1, 600])
   }))

@@ -20,6 +20,8 @@ export interface FetchLimits {
   /** The client's rack, or ''. */
   readonly rack: string
   readonly client: Client
+  /** Takes the time of reads in later turns, if the client has a quota. */
+  readonly meter: { chargeThread(busyMs: number): void } | null
   /** The request has a replica id. As in Kafka, it then needs ClusterAction instead of Read. */
   readonly isReplica: boolean
   /** The client inspects this replica, whether or not it leads. It needs Read, like a consumer. */

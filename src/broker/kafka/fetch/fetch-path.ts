@@ -81,6 +81,7 @@ export class FetchPath {
       maxWaitMs: request.maxWaitMs,
       rack: isDebugging ? '' : request.rackId,
       client: context,
+      meter: source.meter,
       isDebugging,
       isReplica: request.replicaId >= 0 || request.replicaState.replicaId >= 0,
     })

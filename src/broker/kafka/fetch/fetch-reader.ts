@@ -78,18 +78,25 @@ export class FetchReader {
     budget: Budget,
     pending: Promise<ReadOutcome> | null = null,
   ): Promise<readonly PartitionFetch[]> {
+    const { clock } = this.#deps
+    const meter = parts.length > SLICE_READS ? this.#limits.meter : null
     let { left, empty } = budget
+    let busyMs = 0
     for (let i = from; i < parts.length; i++) {
       const part = parts[i] as PartitionFetch
       const started = i === from ? pending : null
-      if (parts.length > SLICE_READS && i % SLICE_READS === 0) await nextTurn(this.#deps.clock)
-      const outcome = await (started ?? this.#readOne(part, { left, empty }))
+      if (parts.length > SLICE_READS && i % SLICE_READS === 0) await nextTurn(clock)
+      const sinceMs = meter ? clock.monotonicMs() : 0
+      const reading = started ?? this.#readOne(part, { left, empty })
+      if (meter) busyMs += clock.monotonicMs() - sinceMs
+      const outcome = await reading
       part.read = outcome
       if (outcome !== null && outcome.bytes > 0) {
         left -= outcome.bytes
         empty = false
       }
     }
+    meter?.chargeThread(busyMs)
     return parts
   }
 

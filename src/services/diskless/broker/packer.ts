@@ -18,6 +18,8 @@ import { PACK_HEADER_BYTES } from '../core/pack.ts'
 
 /** A producer that cannot go on pays for an early pack with this share of `earlyBytes`. */
 const BLOCKED_SHARE = 0.25
+/** How long a pack waits for the next slice of a request. In all, it waits one interval at most. */
+const SLICE_WAIT_MS = 20
 
 /** Dependencies of Packer. */
 export interface PackerDeps {
@@ -38,6 +40,8 @@ export interface Packable {
   readonly isSuccessor: boolean
   /** Whether its producer may send no more to the partition until it gets a response. */
   readonly fillsWindow: boolean
+  /** Whether its request has another slice. */
+  readonly hasMore: boolean
   /** Gets the placeholder once the bytes are stored, or a KafkaError. */
   readonly outcome: Outcome
 }
@@ -62,6 +66,8 @@ export class Packer {
   #uploads = 0
   #cancel: Cancel = () => undefined
   #lastStartMs = -Infinity
+  #latestMs = 0
+  #heldUntilMs = -Infinity
   /** By pipeline, the oldest first. */
   readonly #sent = new Map<object, Entry[]>()
 
@@ -74,7 +80,9 @@ export class Packer {
     if (this.#open.length === 0) {
       const { intervalMs } = (this.#limits = this.#deps.limits())
       this.#startAfter(Math.max(this.#lastStartMs + intervalMs - clock.monotonicMs(), 0))
+      this.#latestMs = clock.monotonicMs() + intervalMs
     }
+    if (packable.hasMore) this.#heldUntilMs = clock.monotonicMs() + SLICE_WAIT_MS
     this.#open.push(packable)
     this.#bytes += packable.batch.length
     if (this.#bytes >= this.#limits.bytes) return this.#start()
@@ -99,7 +107,12 @@ export class Packer {
 
   #startAfter(waitMs: number): void {
     this.#cancel()
-    this.#cancel = this.#deps.clock.after(waitMs, () => this.#start())
+    const { clock } = this.#deps
+    this.#cancel = clock.after(waitMs, () => {
+      const heldMs = Math.min(this.#heldUntilMs, this.#latestMs) - clock.monotonicMs()
+      if (heldMs > 0) this.#startAfter(Math.ceil(heldMs))
+      else this.#start()
+    })
   }
 
   #start(): void {

@@ -197,7 +197,7 @@ export class Writer implements BucketWriter {
 
   /** Checks a copy of the batch, and gives it to the packer after the pipeline's earlier ones. */
   #upload(
-    { topicId, index, batchView, version }: BucketWrite,
+    { topicId, index, batchView, version, hasMore = false }: BucketWrite,
     { pipeline, packer, isSuccessor }: { pipeline: Pipeline; packer: Packer; isSuccessor: boolean },
   ): Promise<Uint8Array> {
     const topic = this.#broker.member.image().topicById(topicId)
@@ -216,7 +216,7 @@ export class Writer implements BucketWriter {
       if (this.#isClosed) return outcome.reject(storeError('the broker is stopping'))
       if (!(batch instanceof Uint8Array)) return outcome.reject(new RefusedBatch(batch))
       pipeline.uploaded = outcome.promise
-      packer.add({ batch, pipeline, isSuccessor, fillsWindow, outcome })
+      packer.add({ batch, pipeline, isSuccessor, fillsWindow, hasMore, outcome })
     }
     if (pipeline.packer !== packer) {
       // The topic has other stores now, and two packers have no common order.

@@ -18,7 +18,6 @@ import { checkTopicName, type TopicCache } from '../../../../edge/topic-cache.ts
 import { invalidResponse, jsonOf, passedOn } from '../../../../edge/upstream/responses.ts'
 import { toBase64 } from '../../../base/base64.ts'
 import { OperatingError } from '../../../base/errors.ts'
-import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import { BatchWriter } from '../../../record/batch-writer.ts'
 import { murmur2 } from '../../../record/partitioner.ts'
@@ -32,8 +31,6 @@ import { encodedBatches } from './batches.ts'
 import { PARTITIONS_MAX, parseTransaction, tooWide, type TransactionRequest } from './request.ts'
 
 const BODY_BYTES_MAX = 4 * MiB
-/** Other requests get a turn after the batches of this many records. */
-const SLICE_RECORDS = 4000
 const KEY = /^[ -~]{1,256}$/
 const KEY_BYTES = 15
 const DIGEST_BYTES = 9
@@ -75,7 +72,7 @@ async function transact(
   const bodyBytesMax = Math.min(limits.bodyBytesMax, isBinary ? Infinity : BODY_BYTES_MAX)
   const body = await readBody(context, { compression, bodyBytesMax })
   const steps = parseTransaction(body, clock.wallMs(), isBinary)
-  const request = await parser.run(key, isBinary ? 0 : body.length, steps)
+  const request = await parser.run(TRANSACTIONS_PATH, isBinary ? 0 : body.length, steps)
   checkRights(context, request)
   if (transactor === undefined)
     return forward(deps, context, key, { type: isBinary ? TRANSACTION_TYPE : JSON_TYPE, body })
@@ -129,7 +126,6 @@ async function batchesOf(
 ): Promise<PlacedBatch[]> {
   const call = callOf(context, clock)
   const batches: PlacedBatch[] = []
-  let built = 0
   for (const [name, records] of request.records) {
     try {
       const topic = await topics.find(name, false, call)
@@ -143,10 +139,6 @@ async function batchesOf(
       if (batches.length + lists.size > PARTITIONS_MAX) throw tooWide()
       for (const [partition, list] of lists) {
         await topics.requirePartition(partition, topic, call)
-        if ((built += list.length) > SLICE_RECORDS) {
-          built = list.length
-          await nextTurn(clock)
-        }
         const writer = new BatchWriter(crypto)
         fillWhole(writer, new RecordList(list), 0, topic.batchBytesMax)
         // An empty batch takes any record, whatever its size.
