@@ -7,7 +7,8 @@ import { KafkaError } from '../../base/errors.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
 import { alterCredentials, type CredentialRules } from '../../cluster/security/credentials.ts'
 import { isNamed } from '../../cluster/security/revocations.ts'
-import { isBarred, revokedSubjects } from '../../cluster/security/revoked.ts'
+import { isBarred, loginOf, revokedSubjects } from '../../cluster/security/revoked.ts'
+import type { SecurityImage } from '../../cluster/security/security-image.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
 import { httpAccess } from '../../config/security/http.ts'
 import type { AccessChange, AccessResult } from '../../ports/admin/security.ts'
@@ -94,9 +95,12 @@ function changeOf(
 /** The operations on users. */
 export class UserAdmin {
   readonly #actor: Actor
+  /** The metadata under which the request was admitted. */
+  readonly #admitted: SecurityImage
 
   constructor(actor: Actor) {
     this.#actor = actor
+    this.#admitted = actor.image().security
   }
 
   /** Describes the named users, or all if there are none. Needs Describe on the cluster. */
@@ -221,17 +225,19 @@ export class UserAdmin {
     }
     const user = subject.replace(/^Certificate:/, 'User:')
     const isUnknown = ends && user.startsWith('User:') && !isNamed(image(), user)
-    const work = controller.alterAccess(change, authentication.credentialRules())
+    const work = controller.alterAccess(change, this.#rules())
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])
     return { ...(await authentication.sessions.reach()), isUnknown }
   }
 
   #rules(): CredentialRules {
-    const { principal, mechanism } = this.#actor.access.identity
+    const { identity } = this.#actor.access
+    const { principal, mechanism } = identity
+    const author = { identity, login: loginOf(this.#admitted, identity) }
     // As in Kafka, a user may delete the password of her own login.
     const caller = /^(PLAIN|SCRAM)/.test(mechanism) ? undefined : principal
-    return { ...this.#actor.authentication.credentialRules(), caller }
+    return { ...this.#actor.authentication.credentialRules(), caller, author }
   }
 
   #demandAlter(): void {

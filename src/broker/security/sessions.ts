@@ -4,57 +4,15 @@
 import { assert } from '../../base/assert.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { AWAIT_IMAGE } from '../../cluster/member/methods.ts'
-import { isRevoked, revocationOf } from '../../cluster/security/revoked.ts'
-import type { SecurityImage } from '../../cluster/security/security-image.ts'
-import { hasExpired } from '../../cluster/security/tokens.ts'
+import { endOfLogin, loginOf, type Login } from '../../cluster/security/revoked.ts'
 import type { Reach } from '../../ports/admin/security.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { certificatesOf, principalName, type Identity } from '../../security/identity.ts'
+import type { Identity } from '../../security/identity.ts'
 import type { CertificateTerms } from '../../security/tls/subject.ts'
 
+export { endOfLogin, loginOf, type Login }
+
 const REACH_MS = 2000
-
-/** The reason that operators get for a login of a revoked user. */
-export const USER_REVOKED = 'the user is revoked; see "stratalog user revoked"'
-
-/** The state of a principal at its login. */
-export interface Login {
-  readonly revocation: string | undefined
-  readonly hasPassword: boolean
-}
-
-/** Returns the state of a principal that logs in now. */
-export function loginOf(security: SecurityImage, identity: Identity): Login {
-  const { principal, mechanism, tokenId } = identity
-  const isStored = security.credentials.has(principalName(principal))
-  return {
-    revocation: revocationOf(security, principal),
-    hasPassword: isStored && tokenId === null && /^(PLAIN|SCRAM)/.test(mechanism),
-  }
-}
-
-/** Returns the reason why a login has ended by the wall time `nowMs`, or null. */
-export function endOfLogin(
-  security: SecurityImage,
-  identity: Identity & Partial<CertificateTerms>,
-  login: Login,
-  nowMs: number,
-): string | null {
-  const { principal, tokenId, certificateKey, expiresAtMs = Infinity } = identity
-  if (revocationOf(security, principal) !== login.revocation)
-    return "an administrator has changed the user's access"
-  if (login.hasPassword)
-    return security.credentials.has(principalName(principal)) ? null : 'the password is deleted'
-  if (tokenId !== null) {
-    const token = security.tokens.get(tokenId)
-    return token && !hasExpired(token, nowMs) ? null : 'the token has expired'
-  }
-  if (isRevoked(security, principal)) return USER_REVOKED
-  if (certificateKey === undefined) return null
-  if (isRevoked(security, certificateKey)) return 'the certificate is revoked; issue a new one'
-  if (isRevoked(security, certificatesOf(principal))) return "the user's certificates are revoked"
-  return nowMs < expiresAtMs ? null : 'the certificate has expired; renew it'
-}
 
 /** The logins of one broker's connections. */
 export class Sessions {

@@ -6,8 +6,9 @@ import { ANONYMOUS, KEY_PREFIX, principalName } from '../../security/identity.ts
 import { HISTORY_LEVEL, SECURITY_FEATURE, firstUseFault, hasLevel } from '../decide/features.ts'
 import type { Decision } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'
-import { alterCredentials, type CredentialRules } from './credentials.ts'
+import { SECRETS_MAX, alterCredentials, type CredentialRules } from './credentials.ts'
 import { BARRED, REFUSED, REVOKED, endingRecords, isBarred, managersOf } from './revoked.ts'
+import { demandAuthor, revocationOf, serialOf } from './revoked.ts'
 
 /** Keeps out the brokers that would ignore a revocation. */
 const FEATURE = { ...SECURITY_FEATURE, level: HISTORY_LEVEL }
@@ -26,8 +27,14 @@ export function alterAccess(
     const text = `Name one user as User:NAME, or a certificate as ${KEY_PREFIX}SHA256.`
     throw new KafkaError(ErrorCode.INVALID_REQUEST, text)
   }
-  if (action === 'admit')
-    return { entries: [[{ kind: 'secret', name: REVOKED + subject, value: null }]], result: null }
+  demandAuthor(image.security, rules.author)
+  if (action === 'admit') {
+    // A user's serial number stays while there is room, so that no login ends or comes back.
+    const serial = serialOf(revocationOf(image.security, subject))
+    const stays = subject.startsWith('User:') && image.security.secrets.size < SECRETS_MAX
+    const value = stays && serial > 0 ? String(serial) : null
+    return { entries: [[{ kind: 'secret', name: REVOKED + subject, value }]], result: null }
+  }
   const subjects = new Set([subject])
   if (action === 'admit-password') {
     const isDue = isBarred(image.security, subject)

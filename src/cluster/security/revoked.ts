@@ -9,7 +9,15 @@
 // repairs drift would set the old one again.
 //
 // The entries are secrets of the metadata, because gateways of every release can decode those.
-import { certificatesOf, KEY_PREFIX } from '../../security/identity.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
+import {
+  certificatesOf,
+  KEY_PREFIX,
+  principalName,
+  type Identity,
+} from '../../security/identity.ts'
+import type { CertificateTerms } from '../../security/tls/subject.ts'
 import type { SecurityImage } from './security-image.ts'
 import type { SecurityRecord, StoredToken } from './security-records.ts'
 
@@ -20,7 +28,10 @@ export const REFUSED = ' refused'
 /** The state after an explicit revocation. */
 export const BARRED = ' barred refused'
 
-/** Returns a value that changes whenever the subject's connections must end. */
+/** Returns the number of an entry. It rises whenever the subject's connections must end. */
+export const serialOf = (entry = '0'): number => Number.parseInt(entry)
+
+/** Returns the entry of a subject. */
 export const revocationOf = ({ secrets }: SecurityImage, subject: string): string | undefined =>
   secrets.get(REVOKED + subject)
 
@@ -73,7 +84,7 @@ export function endingRecords(
 ): SecurityRecord[] {
   const records = Array.from(subjects, (subject): SecurityRecord => {
     const before = revocationOf(security, subject) ?? '0'
-    const value = `${Number.parseInt(before) + 1}${state ?? before.replace(/^\d+/, '')}`
+    const value = `${serialOf(before) + 1}${state ?? before.replace(/^\d+/, '')}`
     return { kind: 'secret', name: REVOKED + subject, value }
   })
   for (const token of subjects.size === 0 ? [] : security.tokens.values()) {
@@ -81,4 +92,61 @@ export function endingRecords(
       records.push({ kind: 'removeToken', tokenId: token.tokenId })
   }
   return records
+}
+
+/** The reason that operators get for a login of a revoked user. */
+export const USER_REVOKED = 'the user is revoked; see "stratalog user revoked"'
+
+/** The state of a principal at its login. */
+export interface Login {
+  readonly revocation: string | undefined
+  readonly hasPassword: boolean
+}
+
+/** Returns the state of a principal that logs in now. */
+export function loginOf(security: SecurityImage, identity: Identity): Login {
+  const { principal, mechanism, tokenId } = identity
+  const isStored = security.credentials.has(principalName(principal))
+  return {
+    revocation: revocationOf(security, principal),
+    hasPassword: isStored && tokenId === null && /^(PLAIN|SCRAM)/.test(mechanism),
+  }
+}
+
+/** Returns the reason why a login has ended by the wall time `nowMs`, or null. */
+export function endOfLogin(
+  security: SecurityImage,
+  identity: Identity & Partial<CertificateTerms>,
+  login: Login,
+  nowMs: number,
+): string | null {
+  const { principal, tokenId, certificateKey, expiresAtMs = Infinity } = identity
+  if (serialOf(revocationOf(security, principal)) !== serialOf(login.revocation))
+    return "an administrator has changed the user's access"
+  if (login.hasPassword)
+    return security.credentials.has(principalName(principal)) ? null : 'the password is deleted'
+  if (tokenId !== null) {
+    const token = security.tokens.get(tokenId)
+    return token && nowMs < token.expiryMs ? null : 'the token has expired'
+  }
+  if (isRevoked(security, principal)) return USER_REVOKED
+  if (certificateKey === undefined) return null
+  if (isRevoked(security, certificateKey)) return 'the certificate is revoked; issue a new one'
+  if (isRevoked(security, certificatesOf(principal))) return "the user's certificates are revoked"
+  return nowMs < expiresAtMs ? null : 'the certificate has expired; renew it'
+}
+
+/** The login behind a request. */
+export interface Author {
+  readonly identity: Identity
+  readonly login: Login
+}
+
+/**
+ * Throws if the login of a request has ended on its way to the controller, where it could undo its
+ * own revocation. The broker has judged its expiry. An older broker names no author.
+ */
+export function demandAuthor(security: SecurityImage, author: Author | undefined): void {
+  const end = author && endOfLogin(security, author.identity, author.login, -Infinity)
+  if (end) throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, `Log in again: ${end}.`)
 }

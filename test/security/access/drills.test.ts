@@ -12,16 +12,21 @@ test.each(SEEDS)('A revocation holds through partitions and restarts, seed %i', 
   expect(drills.revocationDrill(seed)).resolves.toBeUndefined(),
 )
 
+test.each(SEEDS)('An ended login changes no user, seed %i', (seed) =>
+  expect(drills.lateRequestDrill(seed)).resolves.toBeUndefined(),
+)
+
 test.each(SEEDS)('The cluster keeps one policy, seed %i', (seed) =>
   expect(drills.policyDrill(seed)).resolves.toBeUndefined(),
 )
 
 test.each([
+  ['revocationDrill', 'cluster/security/revoked', 'if (serialOf(', 'if (false && serialOf('],
   [
-    'revocationDrill',
-    'broker/security/sessions',
-    'if (revocationOf(',
-    'if (false && revocationOf(',
+    'lateRequestDrill',
+    'cluster/security/revocations',
+    'demandAuthor(image.security, rules.author)',
+    '',
   ],
   ['revocationDrill', 'cluster/security/credentials', '(rules.keepsAccess === false)', '(false)'],
   ['revocationDrill', 'cluster/security/revocations', '? BARRED', '? REFUSED'],

@@ -74,6 +74,36 @@ export const revocationDrill = (seed: number): Promise<void> =>
     }
   })
 
+/** INV-132: a request that waits in a cut-off broker does not undo the end of its own login. */
+export const lateRequestDrill = (seed: number): Promise<void> =>
+  SimCluster.run({ seed, settings: sasl }, async (cluster) => {
+    const admin = await logIn(cluster, listed('admin'), 1)
+    const alter = (by: Peer, action: string) =>
+      by.call(Api.alterAccess, { action, subject: 'User:ann' })
+    const upsertions = [await upsertion(as('ann', 'late'))]
+    const setPassword = (by: Peer) => by.call(Api.alterUserScramCredentials, { upsertions })
+    for (const [action, request, login] of [
+      ['disconnect', setPassword, as('ann', 'late')],
+      ['revoke', (by: Peer) => alter(by, 'admit'), listed('ann')],
+    ] as const) {
+      const ann = await logIn(cluster, listed('ann'), 3)
+      cluster.isolate([3])
+      await cluster.sleep(5000)
+      succeeded(await alter(admin, action))
+      const late = request(ann).catch(String)
+      await cluster.sleep(100)
+      cluster.heal()
+      await Promise.all([late, cluster.sleep(5000)])
+      const { errorCode } = await new Peer(cluster, 1).authenticate(login)
+      check(errorCode !== 0, `INV-132: a late request undoes the action ${action}`)
+    }
+    succeeded(await alter(admin, 'admit-password'))
+    await setPassword(admin)
+    const heir = await logIn(cluster, as('ann', 'late'), 1)
+    succeeded(await alter(admin, 'admit'))
+    check(await heir.isServed(), 'INV-132: an admission ends a valid connection')
+  })
+
 /** INV-133: security switches on one broker at a time, and weakens only with a higher version. */
 export const policyDrill = (seed: number): Promise<void> =>
   SimCluster.run({ seed, settings: sasl }, async (cluster) => {
