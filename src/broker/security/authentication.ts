@@ -79,7 +79,6 @@ export class Authentication implements Authenticator {
     const shared = { ...deps, queue: this.#queue, security: () => member.image().security }
     this.#deps = deps
     this.hashing = deps.hashing
-    this.#users = new Users(shared)
     this.tokens = new DelegationTokens({ ...shared, controller: member.controller })
     this.sessions = new Sessions(member, deps.clock)
     this.#reserved = reservedPrincipals(deps.settings)
@@ -89,6 +88,7 @@ export class Authentication implements Authenticator {
       this.#hosts.set(name, this.#sessionHost(name))
       this.#listed.set(name, new ListedUsers(deps.hashing, jaasUsers(deps.settings, name)))
     }
+    this.#users = new Users(shared, this.#storedMechanisms())
   }
 
   /** Applies the initial credentials and starts the background work. Call it once registered. */
@@ -135,14 +135,19 @@ export class Authentication implements Authenticator {
   /** Returns the inputs that the controller needs to decide a credential change. */
   credentialRules(): CredentialRules {
     const { crypto, settings } = this.#deps
-    const enabled = [...this.#hosts.values()].flatMap(({ mechanisms }) => [...mechanisms.keys()])
-    const acceptsAll = enabled.length === 0 || enabled.includes('PLAIN')
     return {
       decoyKey: newDecoyKey(crypto),
       superUsers: accessPolicy(settings).superUsers.map(principalName),
-      mechanisms: acceptsAll ? SCRAM_MECHANISMS.map(({ name }) => name) : enabled,
+      mechanisms: this.#storedMechanisms(),
       keepsAccess: false,
     }
+  }
+
+  /** Kafka's tools change one mechanism, so a disabled one may still hold an old password. */
+  #storedMechanisms(): string[] {
+    const enabled = [...this.#hosts.values()].flatMap(({ mechanisms }) => [...mechanisms.keys()])
+    const acceptsAll = enabled.length === 0 || enabled.includes('PLAIN')
+    return acceptsAll ? SCRAM_MECHANISMS.map(({ name }) => name) : enabled
   }
 
   /** Retries in the background, because the controller refuses until all brokers are upgraded. */

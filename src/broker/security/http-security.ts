@@ -3,7 +3,7 @@
 import { hex } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { isRevoked, revokedSubjects } from '../../cluster/security/revoked.ts'
-import type { SecurityImage } from '../../cluster/security/security-image.ts'
+import { NO_SECURITY, type SecurityImage } from '../../cluster/security/security-image.ts'
 import type { StoredToken } from '../../cluster/security/security-records.ts'
 import { httpAccess, reservedPrincipals, type HttpAccess } from '../../config/security/http.ts'
 import { listenerSecurity } from '../../config/security/listeners.ts'
@@ -159,7 +159,7 @@ class HttpSecurity implements BrokerSecurity {
       quotas: [...security.quotas.values()],
       stamps: [
         ...this.#currentStamps().all,
-        ...Array.from(security.tokens.values(), tokenStamp),
+        ...Array.from(this.#accepted().tokens.values(), tokenStamp),
       ].sort(),
       revoked: revokedSubjects(security),
       reserved: this.#policy.reserved,
@@ -170,9 +170,14 @@ class HttpSecurity implements BrokerSecurity {
     return this.#document
   }
 
+  /** A credential that cannot log in has no stamp, so its signed URLs end too. */
+  #accepted(): SecurityImage {
+    return this.#access.acceptsPasswords ? this.#deps.member.image().security : NO_SECURITY
+  }
+
   /** A stamp covers only salts. A hash of the keys would allow offline guessing of the password. */
   #currentStamps(): Stamps {
-    const { credentials } = this.#deps.member.image().security
+    const { credentials } = this.#accepted()
     if (this.#stamps?.of === credentials) return this.#stamps
     const byUser = new Map<string, string>()
     for (const user of credentials.keys()) {
@@ -184,7 +189,7 @@ class HttpSecurity implements BrokerSecurity {
   }
 
   #hasTokenStamp(stamp: string): boolean {
-    const token = this.#deps.member.image().security.tokens.get(stamp.split('@')[0] ?? '')
+    const token = this.#accepted().tokens.get(stamp.split('@')[0] ?? '')
     return token !== undefined && tokenStamp(token) === stamp
   }
 

@@ -5,6 +5,7 @@ import { hex } from '../../base/bytes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ClusterMember } from '../../cluster/member/cluster-member.ts'
 import { isOutdated, isSeeded, lacksSalt } from '../../cluster/security/credentials.ts'
+import { isBarred } from '../../cluster/security/revoked.ts'
 import type { Crypto } from '../../ports/crypto.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Audit } from '../../security/audit/audit-event.ts'
@@ -43,6 +44,11 @@ export async function applyInitialCredentials(
   if (seeds.length === 0) return null
   const users = await orKafkaError(member.controller.seedCredentials(seeds, newDecoyKey(crypto)))
   if (users instanceof KafkaError) return users.message
+  for (const user of new Set(seeds.map((seed) => seed.user))) {
+    if (users.includes(user) || !isBarred(member.image().security, userPrincipal(user))) continue
+    const advice = `the user is revoked; a password needs 'user admit ${user} --password-only' first`
+    telemetry.log('warn', 'initial credentials skipped', { user, advice })
+  }
   for (const user of users) {
     telemetry.log('info', 'initial credentials applied', { user })
     audit.record({

@@ -48,6 +48,7 @@ export interface UsersDeps {
 /** The users of the cluster, as one broker sees them. */
 export class Users {
   readonly #deps: UsersDeps
+  readonly #accepted: readonly ScramMechanism[]
   readonly #styles = new Styles()
   /** By mechanism and user. Decoding during a login would take time only for existing users. */
   readonly #decoded = new Map<string, ScramCredential>()
@@ -56,7 +57,9 @@ export class Users {
   readonly #verified = new WeakMap<object, Uint8Array>()
   #cacheKey: Uint8Array | null = null
 
-  constructor(deps: UsersDeps) {
+  /** `accepted` names the mechanisms whose credentials a plain password may match. */
+  constructor(deps: UsersDeps, accepted?: readonly string[]) {
+    this.#accepted = SCRAM_MECHANISMS.filter(({ name }) => accepted?.includes(name) ?? true)
     this.#deps = deps
   }
 
@@ -85,7 +88,7 @@ export class Users {
     }
   }
 
-  /** Checks a password against each credential of a user. Throws `retry` under overload. */
+  /** Checks a password against each accepted credential. Throws `retry` under overload. */
   async checkPassword(user: string, password: string, host: string): Promise<Verdict> {
     const { hashing, crypto, queue, security } = this.#deps
     const cacheKey = (this.#cacheKey ??= crypto.randomBytes(32))
@@ -93,7 +96,7 @@ export class Users {
     if (this.#wasVerified(user, digest)) return this.#verdict(user, true)
     return queue.run(host, async () => {
       if (this.#wasVerified(user, digest)) return this.#verdict(user, true)
-      for (const mechanism of SCRAM_MECHANISMS) {
+      for (const mechanism of this.#accepted) {
         const account = this.account(user, mechanism)
         const expected = await account.keys()
         const salted = await saltPassword(hashing, mechanism, password, account)

@@ -146,11 +146,15 @@ export function seedCredentials(
   decoyKey: string,
 ): Decision<readonly string[]> {
   const fresh = seeds.filter((seed) => !isSeeded(image, seed) && !isOutdated(image, seed))
-  const records = fresh.flatMap((seed): SecurityRecord[] => [
-    { kind: 'credential', user: seed.user, mechanism: seed.mechanism, credential: seed.credential },
-    marker(seed),
-  ])
-  records.push(...seeds.filter((seed) => lacksSalt(image, seed)).map(marker))
-  const result = [...new Set(fresh.map(({ user }) => user))]
+  // A revoked user's line gets only its marker, so a later admission does not apply it either.
+  const applied = fresh.filter(({ user }) => !isBarred(image.security, userPrincipal(user)))
+  const records = applied.map(({ user, mechanism, credential }): SecurityRecord => ({
+    kind: 'credential',
+    user,
+    mechanism,
+    credential,
+  }))
+  records.push(...[...fresh, ...seeds.filter((seed) => lacksSalt(image, seed))].map(marker))
+  const result = [...new Set(applied.map(({ user }) => user))]
   return { entries: atomic(withDecoyKey(image, records, decoyKey)), result }
 }
