@@ -117,8 +117,10 @@ export class TokenAdmin {
     return this.#actor.authentication.tokens.renew(this.#actor.access, hmac, periodMs)
   }
 
-  /** Sets a token's expiry, under the same rule. A negative period removes the token. */
+  /** Sets a token's expiry, under the same rule. An administrator may also remove it. */
   expire(hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
-    return this.#actor.authentication.tokens.expire(this.#actor.access, hmac, periodMs)
+    const { access, authentication } = this.#actor
+    const mayAlter = access.isEnabled && access.allows(Operation.ALTER, ResourceType.CLUSTER)
+    return authentication.tokens.expire(access, hmac, periodMs, periodMs < 0 && mayAlter)
   }
 }

@@ -91,23 +91,30 @@ export class DelegationTokens {
   }
 
   /** Lets a token expire `periodMs` from now. A negative period removes it. */
-  expire(by: Requester, hmac: Uint8Array, periodMs: number): Promise<TokenOutcome> {
-    return this.#setExpiry(by, hmac, periodMs)
+  expire(
+    by: Requester,
+    hmac: Uint8Array,
+    periodMs: number,
+    asOwner = false,
+  ): Promise<TokenOutcome> {
+    return this.#setExpiry(by, hmac, periodMs, asOwner)
   }
 
   async #setExpiry(
     { identity, action }: Requester,
     hmac: Uint8Array,
     periodMs: number,
+    asOwner = false,
   ): Promise<TokenOutcome> {
     const { audit, clock, controller, hashing, security } = this.#deps
     const refusal = this.refusal(identity)
     if (refusal !== null) return { code: refusal, expiryMs: -1 }
     const tokens = [...security().tokens.values()]
-    const tokenId = tokens.find((token) => hashing.equal(this.hmacOf(token), hmac))?.tokenId
-    if (tokenId === undefined) return { code: ErrorCode.DELEGATION_TOKEN_NOT_FOUND, expiryMs: -1 }
+    const token = tokens.find((one) => hashing.equal(this.hmacOf(one), hmac))
+    if (token === undefined) return { code: ErrorCode.DELEGATION_TOKEN_NOT_FOUND, expiryMs: -1 }
     const nowMs = Math.floor(clock.wallMs())
-    const change = { tokenId, principal: identity.principal, nowMs, periodMs }
+    const { tokenId, owner } = token
+    const change = { tokenId, principal: asOwner ? owner : identity.principal, nowMs, periodMs }
     const result = await orKafkaError(controller.setTokenExpiry(change))
     const { code } = result
     const expiryMs = result instanceof KafkaError ? -1 : result.expiryMs

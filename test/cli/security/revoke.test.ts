@@ -47,6 +47,16 @@ test('a certificate that was handed out ends, and so does only its own token', a
   expect(await tokens()).toMatchObject([{ id }])
 })
 
+test("an administrator ends another user's token, and a mere reader of it cannot", async () => {
+  for (const user of ['job', 'reader']) await stage.ok(secure(`client ${user}`))
+  const created = await stage.ok(`token create --json ${as('secure/clients/job')}`)
+  const { id } = JSON.parse(created) as { id: string }
+  await stage.ok(`acl grant reader --operation Describe --delegation-token ${id}`)
+  expect(await stage.fails(`token expire ${id} ${as('secure/clients/reader')}`)).toContain('OWNER')
+  await stage.ok(`token expire ${id}`)
+  expect(await stage.ok('token list')).not.toContain(id)
+})
+
 test('an administrator ends her earlier certificate, but not the one in use', async () => {
   await stage.ok(secure('client admin'))
   cpSync(stage.path('secure/clients/admin'), stage.path('leaked'), { recursive: true })
