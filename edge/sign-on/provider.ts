@@ -34,6 +34,15 @@ export const printable = (text: string): string =>
 
 const refusal = (text: string): OperatingError => new OperatingError('refused', text)
 
+/** These judge no credential. The last two mark a page of a proxy in place of the provider. */
+const OUTAGES: readonly unknown[] = [
+  'temporarily_unavailable',
+  oauth.RESPONSE_IS_NOT_CONFORM,
+  oauth.RESPONSE_IS_NOT_JSON,
+]
+const failure = (code: unknown, text: string): OperatingError =>
+  new OperatingError(OUTAGES.includes(code) ? 'retry' : 'refused', text)
+
 /** Words an error of the library. Its cause is dropped, because it can hold tokens. */
 export function explain(error: unknown): never {
   if (error instanceof OperatingError) throw error
@@ -45,9 +54,10 @@ export function explain(error: unknown): never {
     error instanceof oauth.AuthorizationResponseError
   ) {
     const reason = [error.error, error.error_description].filter(Boolean).join(', ')
-    throw refusal(`The identity provider refused: ${printable(reason)}`)
+    throw failure(error.error, `The identity provider refused: ${printable(reason)}`)
   }
-  throw refusal(`The identity provider's answer is invalid: ${printable((error as Error).message)}`)
+  const { code, message } = error as oauth.OperationProcessingError
+  throw failure(code, `The identity provider's answer is invalid: ${printable(message)}`)
 }
 
 /** Reads the provider's metadata. Every failure is `retry`, because it judges no credential. */
@@ -191,6 +201,8 @@ export function logoutUrl(
   return urlWith(server.end_session_endpoint, {
     client_id: client.client_id,
     post_logout_redirect_uri: redirectUri,
+    // Cognito ends no session without this parameter.
+    logout_uri: redirectUri,
     ...(hint !== undefined && { id_token_hint: hint }),
   })
 }

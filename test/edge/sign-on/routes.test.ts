@@ -1,6 +1,6 @@
 // Tests the sign-on routes against oidc-provider. Each step goes to a new gateway, unless a test
 // keeps one, which shows that no server holds a session.
-import { afterAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { createClock } from '../../../src/platform/clock.ts'
 import { createCompression } from '../../../src/platform/compression.ts'
@@ -199,4 +199,20 @@ test.each([
   [{ parameters: { redirect_uri: 'x' } }, 'signOn.parameters: must not replace'],
 ])('the settings %j are refused', (changes, text) => {
   expect(() => parseAuthSettings('auth.yaml', { signOn: provider.signOn(changes) })).toThrow(text)
+})
+
+test.each([
+  ['an error page', new Response('<html>', { status: 403 })],
+  ['a maintenance page', new Response('<html>')],
+  ['a request to wait', Response.json({ error: 'temporarily_unavailable' }, { status: 400 })],
+])('%s is no refusal of a refresh token', async (_, response) => {
+  const send = fetch
+  vi.stubGlobal('fetch', (url: string) => (url.endsWith('/token') ? response : send(url)))
+  onTestFinished(() => void vi.unstubAllGlobals())
+  expect(await step('refresh', { refreshToken: 'any' })).toMatchObject({ status: 503 })
+})
+
+test("a logout also names its page in Cognito's way", async () => {
+  const { url } = await step('end', { redirectUri })
+  expect(new URL(url).searchParams.get('logout_uri')).toBe(redirectUri)
 })
