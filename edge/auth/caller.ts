@@ -39,13 +39,13 @@ export interface CallerDeps {
 
 /** Returns the reason why a secured cluster refuses a credential at this time, or null. */
 export function refusalOf(principal: Principal, policy: Policy, wallMs: number): string | null {
-  const { user, issuer, certificateKey, stamp = null, expiresAtMs, isUnbound } = principal
+  const { user, alias, issuer, certificateKey, stamp = null, expiresAtMs, isUnbound } = principal
   if (isUnbound === true) return 'it names no valid user'
   if (wallMs >= (expiresAtMs ?? Infinity)) return 'it has expired'
   if ('denyStamp' in principal && principal.denyStamp !== policy.guard.authorizer.denyStamp)
     return 'the denied roles have changed'
   if (stamp !== null) return policy.hasStamp(stamp) ? null : 'its password or token has ended'
-  if (policy.isRevoked(user)) return 'its user is revoked'
+  if (policy.isRevoked(user) || (alias && policy.isRevoked(alias))) return 'its user is revoked'
   if (
     certificateKey &&
     (policy.isRevoked(certificateKey) || policy.isRevoked(certificatesOf(user)))

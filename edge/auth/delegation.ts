@@ -13,6 +13,8 @@ export type Binding =
   | Pick<
       Principal,
       | 'user'
+      | 'alias'
+      | 'tokenId'
       | 'grants'
       | 'stamp'
       | 'expiresAtMs'
@@ -46,6 +48,8 @@ export function bindingOf(from: Principal, scope: readonly Grant[], rules?: Auth
     grants: from.grants?.filter(overlaps) ?? null,
     stamp,
     expiresAtMs,
+    ...(from.alias && { alias: from.alias }),
+    ...(from.tokenId && { tokenId: from.tokenId }),
     ...(issuer && { issuer }),
     ...(certificateKey && { certificateKey }),
     ...(roles && { roles }),

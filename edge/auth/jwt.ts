@@ -172,8 +172,10 @@ function principalOf(
   const groups = trusted.rolesOf(payload, groupsClaim)
   if (typeof sub !== 'string' || sub === '') return null
   if ('problem' in groups) throw unauthenticated(groups.problem)
+  const alias = known.map((one) => payload[one.subjectClaim]).find((name) => name && name !== sub)
   return {
     ...groups,
+    ...(typeof alias === 'string' && { alias: userPrincipal(alias) }),
     issuer,
     name: `${sub} of ${issuer}`,
     user: userPrincipal(sub),

@@ -38,6 +38,8 @@ export interface Principal {
   readonly name: string
   /** Identifies it in ACLs, cluster quotas and the audit log, such as `User:alice`. */
   readonly user: string
+  /** The brokers' name for the same person, if it differs. Its revocation applies too. */
+  readonly alias?: string
   readonly mechanism: string
   /** The delegation token that has logged in for the user. */
   readonly tokenId?: string
