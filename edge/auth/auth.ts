@@ -9,7 +9,7 @@ import { JWT_LENGTH_MAX, TOO_LONG } from '../../src/security/jwt/verifier.ts'
 import { unauthenticated } from '../problems.ts'
 import type { ApiKeys } from './api-keys.ts'
 import { holderOf } from './delegation.ts'
-import type { ClusterIssuers, JwtIssuers } from './jwt.ts'
+import type { ClusterIssuers, JwtIssuers, Note } from './jwt.ts'
 import type { UrlSigner } from './signed-urls.ts'
 import type { Principal } from './permissions.ts'
 import { isStreamToken, type StreamTokens } from './stream-tokens.ts'
@@ -74,6 +74,7 @@ export class Auth {
   async authenticate(
     credentials: RequestCredentials,
     cluster?: ClusterIssuers,
+    note?: Note,
   ): Promise<Principal | Unauthenticated> {
     const { keys, signers, users } = this.#deps
     const { urlToken, signedUrl } = credentials
@@ -82,7 +83,8 @@ export class Auth {
     const presented = [authorization, key, urlToken, signedUrl].filter((value) => value !== null)
     // Two credentials could name different principals, which would make the request ambiguous.
     if (presented.length > 1) return 'invalid'
-    if (authorization !== null) return this.#fromHeader(authorization, credentials.host, cluster)
+    if (authorization !== null)
+      return this.#fromHeader(authorization, credentials.host, cluster, note)
     if (key !== null) return keys.find(key) ?? 'invalid'
     if (signedUrl !== null) {
       return holderOf((await signers?.urls.verify(signedUrl)) ?? null, this.#deps) ?? 'invalid'
@@ -111,6 +113,7 @@ export class Auth {
     header: string,
     host: string,
     cluster?: ClusterIssuers,
+    note?: Note,
   ): Promise<Principal | Unauthenticated> {
     const { keys, issuers, signers } = this.#deps
     const [, scheme = '', token = ''] = AUTHORIZATION.exec(header) ?? []
@@ -119,7 +122,7 @@ export class Auth {
     if (isStreamToken(token)) {
       return holderOf((await signers?.tokens.verify(token)) ?? null, this.#deps) ?? 'invalid'
     }
-    const known = keys.find(token) ?? (await issuers.verify(token, cluster))
+    const known = keys.find(token) ?? (await issuers.verify(token, cluster, note))
     return known ?? this.#login(JWT.test(token) ? { token } : null, host)
   }
 

@@ -2,6 +2,7 @@
 // their traffic, which it charges to the cluster's quotas. It remembers the rights that the request
 // has used, so a long response can end when one of them is revoked.
 import { sleep } from '../../src/flow/backoff.ts'
+import { LogLimiter } from '../../src/flow/log-limiter.ts'
 import type { Clock } from '../../src/ports/clock.ts'
 import type { Authorizer } from '../../src/security/acl/authorizer.ts'
 import { shortened } from '../../src/security/acl/denial-log.ts'
@@ -22,6 +23,10 @@ import type { Principal } from './permissions.ts'
 const REQUEST_MS = 0.2
 /** A throttled download checks its rights and its quota at this interval. */
 const PAUSE_MS_MAX = 1_000
+
+/** The logins that each audit log has had in this minute. */
+const LOGINS = new WeakMap<Audit, LogLimiter>()
+const LOGIN_LIMITS = { linesMax: 50_000, senderLinesMax: 2000 }
 
 /** The gateway's services and the facts of one request. */
 export interface CallerDeps {
@@ -107,6 +112,20 @@ export class Caller {
       this.policy?.guard.record(identity, action, attempt, false)
     } else this.refused(resourceText(attempt.resourceType, shortened(name)), 'no grant')
     throw forbidden(phraseOf(need))
+  }
+
+  /** Audits a login once a minute, since each request has one. The broker audits certificates. */
+  loggedIn(): void {
+    const { identity } = this
+    const { principal, host, mechanism, tokenId } = identity
+    if (this.#audit === NO_AUDIT || mechanism === 'none' || mechanism === 'mTLS') return
+    let recent = LOGINS.get(this.#audit)
+    if (recent === undefined) LOGINS.set(this.#audit, (recent = new LogLimiter(LOGIN_LIMITS)))
+    const { issuer: detail = '' } = this.principal
+    const key = `${host} ${mechanism} ${tokenId} ${detail}`
+    if (!recent.admits(this.#deps.clock.monotonicMs(), key, principal)) return
+    const event = { identity, action: 'Authenticate', resource: null, detail }
+    this.#audit.record({ ...event, outcome: 'allowed' })
   }
 
   /** Audits a refusal that no ACL caused. */

@@ -13,8 +13,9 @@ import { callOf } from '../deadline.ts'
 import { ProblemError, forbidden, unauthenticated } from '../problems.ts'
 import { parseUnsigned } from '../query.ts'
 import type { SignOn } from '../sign-on/settings.ts'
-import type { RequestCredentials, Auth } from './auth.ts'
+import type { RequestCredentials, Auth, Unauthenticated } from './auth.ts'
 import { Caller, refusalOf } from './caller.ts'
+import type { ClusterIssuers } from './jwt.ts'
 import type { Need } from './needs.ts'
 import { checkOrigin, ownOrigins } from './origin.ts'
 import type { Principal } from './permissions.ts'
@@ -144,6 +145,7 @@ async function identify(
   const principal: Principal = isGateway ? { ...found, isGateway } : found
   const clientId = req.header(CLIENT_ID) ?? 'http'
   const direct = callerFor({ principal, host: credentials.host, clientId }, HTTP_LISTENER)
+  direct.loggedIn()
   const assertion = req.header(ON_BEHALF_OF)
   if (assertion === undefined && route.needs !== 'trust') return direct
   if (!isGateway) {
@@ -161,35 +163,43 @@ async function identify(
 export const listenerVia = (gateway: string): string => `${HTTP_LISTENER} via ${gateway}`
 
 async function authenticate(
-  { auth, cluster, clock, origins }: Guard,
+  guard: Guard,
   context: Context,
   route: GuardedRoute,
   credentials: RequestCredentials,
   proven?: Principal,
 ): Promise<Principal> {
+  const { auth, cluster, clock, origins } = guard
   let refreshed: Promise<void> | null | undefined
-  const found =
-    proven ??
-    (await auth.authenticate(credentials, async () => {
-      route.hint?.(context)
-      await (refreshed = cluster?.refresh(callOf(context, clock)))
-      return cluster?.policy()?.issuers
-    }))
+  let problem: string | undefined
+  const issuers: ClusterIssuers = async () => {
+    route.hint?.(context)
+    await (refreshed = cluster?.refresh(callOf(context, clock)))
+    return cluster?.policy()?.issuers
+  }
+  let found: Principal | Unauthenticated
+  try {
+    found = proven ?? (await auth.authenticate(credentials, issuers, (text) => (problem = text)))
+  } catch (error) {
+    if (error instanceof ProblemError) await auditStranger(guard, context, error.problem.detail)
+    throw error
+  }
   if (typeof found !== 'string') route.hint?.(context)
   if (cluster !== null) await (refreshed ?? cluster.refresh(callOf(context, clock)))
   const policy = cluster?.policy() ?? null
   const principal = found === 'missing' && policy?.allowsAnonymous ? auth.anonymous : found
   // A gateway must be able to tell its own rejection from that of its user.
   const rejection = route.needs === 'trust' ? () => untrusted(401) : unauthenticated
-  if (principal === 'missing' || principal === 'refused') throw rejection()
+  // The cluster audits its own refusals, but does not know the issuers of the auth settings.
+  if (principal === 'missing' || (principal === 'refused' && !problem)) throw rejection()
   // A cluster user has no grants, so only a policy can limit it.
-  const isKnown = principal !== 'invalid' && (policy !== null || principal.grants !== null)
+  const isKnown = typeof principal !== 'string' && (policy !== null || principal.grants !== null)
   const refusal = isKnown && policy ? refusalOf(principal, policy, clock.wallMs()) : null
   if (!isKnown || refusal !== null) {
     const detail = isKnown
       ? `credential of ${principal.user}: ${refusal}`
-      : 'invalid or revoked key, token or signed URL'
-    policy?.audit.record(failedLogin(credentials.host, detail))
+      : (problem ?? 'invalid or revoked key, token or signed URL')
+    policy?.audit.record(failedLogin(credentials.host, detail, isKnown ? principal.user : null))
     throw rejection(refusal ?? undefined)
   }
   if (principal.isAmbient === true) {
@@ -200,10 +210,10 @@ async function authenticate(
   return principal
 }
 
-const failedLogin = (host: string, detail: string): AuditEvent => ({
+const failedLogin = (host: string, detail: string, resource: string | null = null): AuditEvent => ({
   identity: anonymousIdentity({ host, listener: HTTP_LISTENER }),
   action: 'Authenticate',
-  resource: null,
+  resource,
   outcome: 'refused',
   detail,
 })

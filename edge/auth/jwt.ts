@@ -60,6 +60,9 @@ interface TrustedIssuer extends JwtIssuer {
 /** Loads the issuers of a secured cluster. It is called only for a valid token. */
 export type ClusterIssuers = () => Promise<readonly ClusterIssuer[] | undefined>
 
+/** Receives a reason for the audit log. */
+export type Note = (problem: string) => void
+
 /** The ports of the issuers. */
 export interface IssuerPorts {
   readonly fetch: FetchImplementation
@@ -93,9 +96,10 @@ export class JwtIssuers {
 
   /**
    * Returns the token's principal, or null if the token is untrusted, altered, expired or meant for
-   * another audience. Throws `retry` if the issuer's keys cannot be fetched.
+   * another audience. Throws `retry` if the issuer's keys cannot be fetched. `note` gets the
+   * problem of a trusted issuer's token.
    */
-  async verify(token: string, cluster?: ClusterIssuers): Promise<Principal | null> {
+  async verify(token: string, cluster?: ClusterIssuers, note?: Note): Promise<Principal | null> {
     if (token.length > JWT_LENGTH_MAX) return null
     try {
       const issuer = this.#issuers.get(decodeJwt(token).iss ?? '')
@@ -109,8 +113,9 @@ export class JwtIssuers {
         ageSecondsMax: AGE_S_MAX,
       }
       const result = await verifyJwt(token, rules, this.#clock.wallMs())
-      if ('problem' in result) return null
-      return principalOf(issuer, result.claims, await cluster?.())
+      if ('claims' in result) return principalOf(issuer, result.claims, await cluster?.())
+      note?.(result.problem)
+      return null
     } catch (error) {
       if (error instanceof OperatingError || error instanceof ProblemError) throw error
       // decodeJwt throws for a malformed token.

@@ -7,7 +7,7 @@ import { KafkaError } from '../../base/errors.ts'
 import { errorOutcome, findDuplicates, OK, type Outcome } from '../../cluster/decision.ts'
 import { alterCredentials, type CredentialRules } from '../../cluster/security/credentials.ts'
 import { isNamed } from '../../cluster/security/revocations.ts'
-import { isBarred, loginOf, revokedSubjects } from '../../cluster/security/revoked.ts'
+import { isBarred, isRevoked, loginOf, revokedSubjects } from '../../cluster/security/revoked.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
 import type { CredentialChange } from '../../cluster/security/security-records.ts'
 import { httpAccess } from '../../config/security/http.ts'
@@ -157,6 +157,7 @@ export class UserAdmin {
         const content = {
           deleted: deletedOf(user).map(({ mechanism }) => MECHANISMS[mechanism]),
           set: setOf(user).map(auditedPart),
+          ...this.#standing(user),
         }
         return [`User:${user}`, code, content]
       }),
@@ -193,6 +194,7 @@ export class UserAdmin {
     const content = {
       deleted: deleted.map((mechanism) => mechanism.name),
       set: set.map(auditedPart),
+      ...this.#standing(name),
     }
     await record(this.#actor, () => [[`User:${name}`, outcome.code, content]])
     return { code: outcome.code, message: outcome.message }
@@ -229,6 +231,13 @@ export class UserAdmin {
     await attempt(this.#actor, work, subject, action)
     await record(this.#actor, () => [[subject, ErrorCode.NONE, action]])
     return { ...(await authentication.sessions.reach()), isUnknown }
+  }
+
+  /** Tells a deletion that has revoked a user from one that has left her other credentials. */
+  #standing(user: string): object {
+    const { security } = this.#actor.image()
+    const revoked = isRevoked(security, `User:${user}`) && !security.credentials.has(user)
+    return revoked ? { revoked } : {}
   }
 
   #rules(): CredentialRules {

@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { fromBase64, toBase64 } from '../../base/base64.ts'
 import { DECOY_KEY } from '../../cluster/security/credentials.ts'
+import { USER_REVOKED, isRevoked } from '../../cluster/security/revoked.ts'
 import type { SecurityImage } from '../../cluster/security/security-image.ts'
 import { NO_SECURITY } from '../../cluster/security/security-image.ts'
 import type { StoredCredential } from '../../cluster/security/security-records.ts'
@@ -81,7 +82,7 @@ export class Users {
       verdict: (isValid) => {
         const current = this.#find(user, mechanism)
         const verdict = this.#verdict(user, isValid && current === credential)
-        if (verdict.principal === null || current !== undefined) return verdict
+        if (!security().credentials.has(user) || current !== undefined) return verdict
         const reason = `the user has no ${mechanism.name} credential; use the other mechanism`
         return rejected(reason, verdict.principal)
       },
@@ -122,6 +123,8 @@ export class Users {
   #verdict(user: string, isValid: boolean): Verdict {
     const principal = userPrincipal(user)
     const { credentials } = this.#deps.security()
+    if (isRevoked(this.#deps.security(), principal) && !credentials.has(user))
+      return rejected(USER_REVOKED, principal)
     if (credentials.size === 0) return rejected('no user exists; set sasl.initial.credentials.file')
     if (!credentials.has(user)) return rejected('the user is unknown; see "stratalog user list"')
     if (!isValid) return rejected('the password is wrong; correct it in the client', principal)

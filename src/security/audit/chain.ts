@@ -124,6 +124,12 @@ export function parseEntry(line: Uint8Array): Entry | null {
   return isValid ? (entry as Entry) : null
 }
 
+/** Whether an entry is of a principal or a user's name, or is a failed login under that name. */
+export const isOfPrincipal = ({ principal, action, resource }: Entry, name: string): boolean =>
+  [principal, action === 'Authenticate' && resource].some(
+    (one) => one === name || one === `User:${name}`,
+  )
+
 /** Yields views of the complete lines in `bytes`, without their line breaks. */
 export function* linesOf(bytes: Uint8Array): Generator<Uint8Array> {
   let at = 0

@@ -8,7 +8,7 @@ import { batchLength } from '../../../record/header.ts'
 import { readBatch } from '../../../record/reader.ts'
 import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import { AUDIT_TOPIC } from '../../../security/audit/audit-event.ts'
-import { parseEntry, type Entry } from '../../../security/audit/chain.ts'
+import { isOfPrincipal, parseEntry, type Entry } from '../../../security/audit/chain.ts'
 import { demand } from '../../admin/actor.ts'
 import type { HttpAdminDeps, Scope } from '../call.ts'
 import { containing } from './listing.ts'
@@ -32,10 +32,10 @@ export async function searchAudit(scope: Scope, query: AuditQuery): Promise<Audi
     throw new KafkaError(ErrorCode.SECURITY_DISABLED, NO_TOPIC)
   const { start, end } = await broker.upstream.bounds(PLACE)
   const matches = containing(query.search)
-  const isWanted = ({ principal, outcome, host, action, resource, detail }: Entry): boolean =>
-    principal === (query.principal ?? principal) &&
-    outcome === (query.outcome ?? outcome) &&
-    matches([principal, host, action, resource, detail])
+  const isWanted = (one: Entry): boolean =>
+    isOfPrincipal(one, query.principal ?? one.principal) &&
+    one.outcome === (query.outcome ?? one.outcome) &&
+    matches([one.principal, one.host, one.action, one.resource, one.detail])
   // The topic may repeat an entry after a failover.
   const byHash = new Map<string, AuditEntry>()
   let next = Math.min(query.before ?? end, end)

@@ -5,7 +5,13 @@ import { UsageError } from '../../../base/errors.ts'
 import { createHashing } from '../../../platform/hashing.ts'
 import { readSecretFile } from '../../../platform/process/secret-files.ts'
 import type { Entry, Head } from '../../../security/audit/chain.ts'
-import { headText, isHead, keyOf, parseEntry } from '../../../security/audit/chain.ts'
+import {
+  headText,
+  isHead,
+  keyOf,
+  isOfPrincipal,
+  parseEntry,
+} from '../../../security/audit/chain.ts'
 import { Verifier } from '../../../security/audit/verifier.ts'
 import type { Io } from '../../io.ts'
 import { CheckFailedError } from '../../io.ts'
@@ -140,7 +146,8 @@ async function show(io: Io, { lines }: AuditSource, flags: ShowFlags): Promise<v
       continue
     }
     const isWanted =
-      (['principal', 'action', 'resource'] as const).every(
+      isOfPrincipal(entry, flags.principal ?? entry.principal) &&
+      (['action', 'resource'] as const).every(
         (field) => flags[field] === undefined || flags[field] === entry[field],
       ) &&
       (flags.refused !== true || entry.outcome === 'refused')
