@@ -71,6 +71,8 @@ export class Authentication implements Authenticator {
   readonly #listed = new Map<string, ListedUsers>()
   readonly #hosts = new Map<string, SessionHost>()
   readonly #issuers = new Map<string, Promise<BearerTokens | null>>()
+  /** Listeners with equal settings share their keys, so all of them outlast an outage. */
+  readonly #issuersBySettings = new Map<string, BearerTokens>()
   #sweeper: Loop | null = null
   #seeding: Loop | null = null
 
@@ -266,11 +268,14 @@ export class Authentication implements Authenticator {
       ...bearerIssuer(settings),
       clockSkewSeconds: settings.number('sasl.oauthbearer.clock.skew.seconds'),
     }
-    return new BearerTokens(rules, {
-      clock,
-      telemetry,
-      read: () => readUrl(settings.text(JWKS_URL) ?? '', this.#abort.signal),
-      refreshMs: settings.number('sasl.oauthbearer.jwks.endpoint.refresh.ms'),
-    })
+    const url = settings.text(JWKS_URL) ?? ''
+    const refreshMs = settings.number('sasl.oauthbearer.jwks.endpoint.refresh.ms')
+    const read = (): Promise<string> => readUrl(url, this.#abort.signal)
+    const key = JSON.stringify([rules, url, refreshMs])
+    const issuer =
+      this.#issuersBySettings.get(key) ??
+      new BearerTokens(rules, { clock, telemetry, read, refreshMs })
+    this.#issuersBySettings.set(key, issuer)
+    return issuer
   }
 }

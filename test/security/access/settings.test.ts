@@ -1,8 +1,15 @@
-// No password outlives its revocation or its mechanism through the settings of a broker.
+// The credentials that a broker accepts over HTTP, as its settings change.
 import { appendFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { basic, passwordOf, statusOf, type Credentials } from '../../edge/secured/fixture.ts'
-import { Fixture, authFor } from './fixture.ts'
+import {
+  basic,
+  bearer,
+  passwordOf,
+  statusOf,
+  type Credentials,
+} from '../../edge/secured/fixture.ts'
+import { CLAIMS } from '../sasl/issuer.ts'
+import { Fixture, authFor, tokensOf } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 const PATH = '/v1/topics/t/partitions/0/records'
@@ -46,11 +53,17 @@ test("A password's signed URL ends when the brokers stop accepting passwords", a
   const signed = await site.door(0)(basic('ann', 'the new password'), 'POST /v1/links', body)
   const url = ((await signed.json()) as { url: string }).url.replace(/.*?\/v1/, '/v1')
   expect(await read({}, url)).toBe(200)
+  stage.write('jwks', JSON.stringify(authFor([]).issuers[0]?.keys))
   await start({
     'sasl.enabled.mechanisms': 'OAUTHBEARER',
     'sasl.oauthbearer.jwks.endpoint.url': `file://${stage.path('jwks')}`,
-    'sasl.oauthbearer.expected.issuer': 'issuer',
-    'sasl.oauthbearer.expected.audience': 'logs',
+    'sasl.oauthbearer.expected.issuer': CLAIMS.iss,
+    'sasl.oauthbearer.expected.audience': CLAIMS.aud,
   })
   expect(await read({}, url)).toBe(401)
+})
+
+test("HTTP has the keys of Kafka's listener while the provider is down", async () => {
+  stage.write('jwks', '')
+  expect(await read(bearer(tokensOf({})[0]))).toBe(200)
 })
