@@ -46,7 +46,7 @@ export const revocationCommands = (io: Io): Command[] => [
       const action = flags.passwordOnly ? 'admit-password' : 'admit'
       const scope = flags.passwordOnly
         ? 'for a new password'
-        : 'also with earlier certificates and keys'
+        : 'also with earlier certificates and keys, unless those are revoked themselves'
       const subject = subjectOf(name)
       await withClient(flags, io, async (client) => {
         if (!(await revocationsOf(client)).revoked.has(subject))

@@ -237,7 +237,9 @@ const AFTER_STEP: Readonly<Record<CaStep, string>> = {
   trust: "Once all of them trust both the old and the new, take the step 'issue'.",
   issue: "Once all of them use their new certificates, take the step 'retire'.",
   retire:
-    'Repeat this step to check that no broker trusts an old CA. Back up the folder authority.',
+    'Repeat this step to check that no broker trusts an old CA. Back up the folder authority.\n' +
+    "The old certificates' delegation tokens, signed URLs and pushes go on. After a leak, run " +
+    "'secure revoke CLIENT --replaced'.",
 }
 
 function replaceCaCommand(io: Io): Command {
