@@ -46,7 +46,7 @@ export async function applyInitialCredentials(
   if (users instanceof KafkaError) return users.message
   for (const user of new Set(seeds.map((seed) => seed.user))) {
     if (users.includes(user) || !isBarred(member.image().security, userPrincipal(user))) continue
-    const advice = `the user is revoked; a password needs 'user admit ${user} --password-only' first`
+    const advice = "the user is revoked; a password needs 'user admit --password-only' first"
     telemetry.log('warn', 'initial credentials skipped', { user, advice })
   }
   for (const user of users) {
