@@ -156,7 +156,7 @@ const rowsOf = (hmac: Uint8Array): Readonly<Record<string, Row>> => ({
     (a) => a.users.replace('cy', []),
     CLUSTER,
     'ok',
-    'User:cy {"deleted":["SCRAM-SHA-256"],"set":[]}',
+    'User:cy {"deleted":["SCRAM-SHA-256"],"set":[],"revoked":true}',
   ],
   'tokens.list': [(a) => a.tokens.list(), 'empty', 'ok'],
   'tokens.create': [

@@ -125,7 +125,8 @@ test(
     await alter(admin, { upsertions: [await upsertion(as('root'))] })
     const root = await logIn(cluster, as('root'))
     const race = await Promise.all([remove(admin, 'root', 1), remove(root, 'admin', 1)])
-    expect(race.sort()).toEqual(['NONE', 'POLICY_VIOLATION'])
+    // The first deletion revokes the author of the second.
+    expect(race.sort()).toEqual(['CLUSTER_AUTHORIZATION_FAILED', 'NONE'])
   }),
 )
 
