@@ -1,20 +1,76 @@
 // Guards the HTTP listener of a secured broker, and serves its trusted gateways. They fetch the
 // policy, have their users' credentials checked, and deliver their audit events.
 import type { Context } from 'hono'
-import type { ZodMiniType } from 'zod/mini'
+import { base64url } from 'jose'
+import * as z from 'zod/mini'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Compression } from '../../src/ports/compression.ts'
 import type { BrokerSecurity } from '../../src/security/gateway-policy.ts'
-import { admit, callerOf, listenerVia, type GuardedRoute } from '../auth/guard.ts'
+import { admit, callerOf, listenerVia, type Assertion, type GuardedRoute } from '../auth/guard.ts'
+import { ACTIONS } from '../auth/permissions.ts'
 import { guardOf, type AuthSettings, type GuardPorts, type LiveGuard } from '../auth/settings.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import { badRequest, problemOf, problemResponse } from '../problems.ts'
 import type { Route } from '../route.ts'
-import { EVENTS, GATEWAY_PATHS, LOGIN_REQUEST, parseAssertion, parseMessage } from './messages.ts'
+import type { CountedEvent, LoginRequest } from './messages.ts'
+import { EVENTS_MAX, GATEWAY_PATHS, parseMessage } from './messages.ts'
 
 const BODY_BYTES_MAX = 4 * 1024 * 1024
+
+const text = z.string()
+const grants = z.array(z.object({ action: z.enum(ACTIONS), topics: text }))
+
+/** The request of `logins`. */
+export const LOGIN_REQUEST: z.ZodMiniType<LoginRequest> = z.object({
+  credentials: z.union([z.object({ user: text, password: text }), z.object({ token: text })]),
+  host: text,
+})
+
+/** The request of `events`. */
+export const EVENTS: z.ZodMiniType<readonly CountedEvent[]> = z
+  .array(
+    z.object({
+      identity: z.object({
+        principal: text,
+        host: text,
+        listener: text,
+        mechanism: text,
+        tokenId: z.nullable(text),
+      }),
+      action: text,
+      resource: z.nullable(text),
+      outcome: z.enum(['allowed', 'refused']),
+      detail: z.exactOptional(text),
+      isChange: z.exactOptional(z.boolean()),
+      count: z.int().check(z.positive()),
+    }),
+  )
+  .check(z.maxLength(EVENTS_MAX))
+
+const ASSERTION: z.ZodMiniType<Assertion> = z.object({
+  principal: z.object({
+    name: text,
+    user: text.check(z.startsWith('User:')),
+    mechanism: text,
+    tokenId: z.exactOptional(text),
+    roles: z.exactOptional(z.array(text)),
+    certificateKey: z.exactOptional(text),
+    grants: z.nullable(grants),
+    scope: z.exactOptional(grants),
+    stamp: z.exactOptional(z.nullable(text)),
+    expiresAtMs: z.exactOptional(z.nullable(z.number())),
+  }),
+  host: text,
+  clientId: text,
+})
+
+/** Decodes a header value. Returns null if it is malformed. */
+function parseAssertion(header: string): Assertion | null {
+  const isEncoded = /^[\w-]+$/.test(header) && header.length % 4 !== 1
+  return isEncoded ? parseMessage(ASSERTION, base64url.decode(header)) : null
+}
 
 /** The checks of a secured HTTP listener. */
 export interface BrokerGuard {
@@ -33,7 +89,7 @@ export function brokerGuard(
   const guard = Object.assign(guardOf(auth, { ...ports, cluster, allowsAnonymous: true }), {
     gateways: {
       trusted: cluster.trustedGateways,
-      parse: (text: string) => parseAssertion(text) ?? throwMalformed(),
+      parse: (header: string) => parseAssertion(header) ?? throwMalformed(),
     },
   })
   const internalRoutes = gatewayRoutes(cluster, ports.compression)
@@ -57,7 +113,7 @@ function throwMalformed(): never {
 }
 
 function gatewayRoutes(cluster: BrokerSecurity, compression: Compression): Route[] {
-  const read = async <T>(context: Context, schema: ZodMiniType<T>): Promise<T> => {
+  const read = async <T>(context: Context, schema: z.ZodMiniType<T>): Promise<T> => {
     const body = await readBody(context, { compression, bodyBytesMax: BODY_BYTES_MAX })
     return parseMessage(schema, body) ?? throwMalformed()
   }

@@ -1,11 +1,11 @@
 // The messages between a secured broker and its trusted gateways. Each side validates the messages
-// that it receives, and drops members that it does not know.
+// that it receives, and drops members that it does not know. The broker's schemas are in
+// broker-guard.ts, which keeps them out of the Worker.
 import { base64url } from 'jose'
 import * as z from 'zod/mini'
 import type { AuditEvent } from '../../src/security/audit/audit-event.ts'
 import type { Login, PolicyDocument, UserCredentials } from '../../src/security/gateway-policy.ts'
 import type { Assertion } from '../auth/guard.ts'
-import { ACTIONS } from '../auth/permissions.ts'
 
 /** The broker's routes for trusted gateways. */
 export const GATEWAY_PATHS = {
@@ -32,7 +32,6 @@ const text = z.string()
 const code = z.int()
 const flag = z.boolean()
 const entityName = z.exactOptional(z.nullable(text))
-const grants = z.array(z.object({ action: z.enum(ACTIONS), topics: text }))
 const tokenId = z.exactOptional(text)
 const names = z.exactOptional(z.array(text))
 const ends = { stamp: z.nullable(text), expiresAtMs: z.nullable(z.number()) }
@@ -72,53 +71,9 @@ export const POLICY: z.ZodMiniType<PolicyDocument> = z.object({
   ),
 })
 
-/** The request of `logins`. */
-export const LOGIN_REQUEST: z.ZodMiniType<LoginRequest> = z.object({
-  credentials: z.union([z.object({ user: text, password: text }), z.object({ token: text })]),
-  host: text,
-})
-
 /** The response of `logins`. */
 export const LOGIN_RESULT: z.ZodMiniType<{ readonly login: Login | null }> = z.object({
   login: z.nullable(z.object({ principal: text, mechanism: text, tokenId, roles: names, ...ends })),
-})
-
-/** The request of `events`. */
-export const EVENTS: z.ZodMiniType<readonly CountedEvent[]> = z
-  .array(
-    z.object({
-      identity: z.object({
-        principal: text,
-        host: text,
-        listener: text,
-        mechanism: text,
-        tokenId: z.nullable(text),
-      }),
-      action: text,
-      resource: z.nullable(text),
-      outcome: z.enum(['allowed', 'refused']),
-      detail: z.exactOptional(text),
-      isChange: z.exactOptional(flag),
-      count: code.check(z.positive()),
-    }),
-  )
-  .check(z.maxLength(EVENTS_MAX))
-
-const ASSERTION: z.ZodMiniType<Assertion> = z.object({
-  principal: z.object({
-    name: text,
-    user: text.check(z.startsWith('User:')),
-    mechanism: text,
-    tokenId,
-    roles: names,
-    certificateKey: z.exactOptional(text),
-    grants: z.nullable(grants),
-    scope: z.exactOptional(grants),
-    stamp: z.exactOptional(ends.stamp),
-    expiresAtMs: z.exactOptional(ends.expiresAtMs),
-  }),
-  host: text,
-  clientId: text,
 })
 
 /** Decodes a message. Returns null if it is malformed. */
@@ -134,9 +89,3 @@ export function parseMessage<T>(schema: z.ZodMiniType<T>, bytes: Uint8Array): T 
 /** Encodes an assertion as a header value. */
 export const encodeAssertion = (assertion: Assertion): string =>
   base64url.encode(JSON.stringify(assertion))
-
-/** Decodes a header value. Returns null if it is malformed. */
-export function parseAssertion(header: string): Assertion | null {
-  const isEncoded = /^[\w-]+$/.test(header) && header.length % 4 !== 1
-  return isEncoded ? parseMessage(ASSERTION, base64url.decode(header)) : null
-}
