@@ -49,7 +49,7 @@ export interface UsersDeps {
 /** The users of the cluster, as one broker sees them. */
 export class Users {
   readonly #deps: UsersDeps
-  readonly #accepted: readonly ScramMechanism[]
+  readonly #enabled: readonly ScramMechanism[]
   readonly #styles = new Styles()
   /** By mechanism and user. Decoding during a login would take time only for existing users. */
   readonly #decoded = new Map<string, ScramCredential>()
@@ -58,9 +58,9 @@ export class Users {
   readonly #verified = new WeakMap<object, Uint8Array>()
   #cacheKey: Uint8Array | null = null
 
-  /** `accepted` names the mechanisms whose credentials a plain password may match. */
-  constructor(deps: UsersDeps, accepted?: readonly string[]) {
-    this.#accepted = SCRAM_MECHANISMS.filter(({ name }) => accepted?.includes(name) ?? true)
+  /** A user's credential of an `enabled` mechanism overrides her others, which may be older. */
+  constructor(deps: UsersDeps, enabled?: readonly string[]) {
+    this.#enabled = SCRAM_MECHANISMS.filter(({ name }) => enabled?.includes(name) ?? true)
     this.#deps = deps
   }
 
@@ -89,7 +89,7 @@ export class Users {
     }
   }
 
-  /** Checks a password against each accepted credential. Throws `retry` under overload. */
+  /** Checks a password against the credentials of a user. Throws `retry` under overload. */
   async checkPassword(user: string, password: string, host: string): Promise<Verdict> {
     const { hashing, crypto, queue, security } = this.#deps
     const cacheKey = (this.#cacheKey ??= crypto.randomBytes(32))
@@ -97,13 +97,15 @@ export class Users {
     if (this.#wasVerified(user, digest)) return this.#verdict(user, true)
     return queue.run(host, async () => {
       if (this.#wasVerified(user, digest)) return this.#verdict(user, true)
-      for (const mechanism of this.#accepted) {
+      const hasEnabled = this.#enabled.some((one) => this.#find(user, one) !== undefined)
+      for (const mechanism of SCRAM_MECHANISMS) {
         const account = this.account(user, mechanism)
         const expected = await account.keys()
         const salted = await saltPassword(hashing, mechanism, password, account)
         const { storedKey } = credentialOf(hashing, mechanism, salted, account)
         const verdict = account.verdict(hashing.equal(storedKey, expected.storedKey))
-        if (verdict.kind === 'rejected') continue
+        if (verdict.kind === 'rejected' || (hasEnabled && !this.#enabled.includes(mechanism)))
+          continue
         this.#verified.set(
           must(security().credentials.get(user), 'An accepted user exists'),
           digest,

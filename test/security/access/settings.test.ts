@@ -33,6 +33,8 @@ beforeAll(async () => {
     const lines = await stage.ok(`secure credential ${user} --password-file ~/new`)
     appendFileSync(stage.path('secure/broker-1/credentials'), lines.replace(/SCRAM-SHA-512.*/, ''))
   }
+  const lines = await stage.ok('secure credential cy --password-file ~/new')
+  appendFileSync(stage.path('secure/broker-1/credentials'), lines.replace(/SCRAM-SHA-256.*/, ''))
   await stage.ok('user revoke bob')
   await start({ 'sasl.enabled.mechanisms': 'SCRAM-SHA-256' })
 })
@@ -42,6 +44,10 @@ test('HTTP refuses the old password of a mechanism that no listener enables', as
   expect([await read(basic('ann', 'the new password')), await read(basic('ann'))]).toEqual([
     200, 401,
   ])
+})
+
+test("HTTP accepts a user's only password, whatever its mechanism", async () => {
+  expect(await read(basic('cy', 'the new password'))).toBe(200)
 })
 
 test('Initial credentials give a revoked user no password', async () => {
