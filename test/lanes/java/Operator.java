@@ -12,7 +12,7 @@ import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.serialization.StringSerializer;
-import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.internals.Exit;
 
 public final class Operator {
   static final String CONFIGS = "org.apache.kafka.tools.ConfigCommand";
