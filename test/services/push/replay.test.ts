@@ -1,4 +1,4 @@
-// A record that a replay sends again is no longer a dead job, and no other job leaves the list.
+// A record that a replay has settled again loses its dead job, and no other job leaves the list.
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { Hook, ask, untilPush } from '../../simulator/push/support.ts'
@@ -37,6 +37,7 @@ test(
     await trim(cluster, topicIn(cluster, 'orders'), 1)
     hook.answer = () => 200
     await ask(cluster, 'replay', { from: 'start' })
+    await dead(cluster)
     await cluster.machine(1).stop()
     await cluster.startAll()
     expect(await dead(cluster)).toEqual([0])
@@ -52,9 +53,13 @@ test(
     await dead(cluster)
     await ask(cluster, 'pause')
     await ask(cluster, 'replay', { from: 'dead' })
-    await ask(cluster, 'replay', { from: { offset: 1 } })
-    expect(await ask(cluster, 'describe')).toMatchObject({ lagRecords: 2 })
+    hook.answer = () => ({ status: 500, retryAfter: '3600' })
+    await ask(cluster, 'alter', { options: { attempts: 2 } })
+    await ask(cluster, 'resume')
+    await cluster.sleep(6000)
     hook.answer = () => 200
+    await ask(cluster, 'replay', { from: { offset: 1 } })
+    await untilPush(cluster, ({ lagRecords }) => lagRecords === 1)
     await ask(cluster, 'resume')
     expect([await dead(cluster), hook.accepted.toSorted()]).toEqual([[], ['a', 'b']])
   }),
@@ -103,4 +108,29 @@ test(
     await ask(cluster, 'replay', { from: 'dead' })
     expect([await dead(cluster), hook.accepted]).toEqual([[], ['a']])
   }),
+)
+
+test.each([
+  ['compaction', 503],
+  ['retention', 503],
+  ['compaction', 422],
+  ['retention', 422],
+])('A dead job stays if %s overtakes its replay, which gets %i', (cause, status) =>
+  refusing(cause === 'compaction' ? COMPACTED : {}, async (cluster, hook) => {
+    const write = async (key: string, value = key): Promise<void> => {
+      await produce(cluster, 'orders', encodeBatch([{ key, value }], cluster.clock.wallMs()))
+      await cluster.sleep(1000)
+    }
+    await write('a', 'first')
+    hook.answer = () => cluster.sleep(10_000).then(() => status)
+    await ask(cluster, 'replay', { from: 'start' })
+    await cluster.until(() => hook.calls.length === 2)
+    for (const key of 'abc') await write(key)
+    if (cause === 'retention') await trim(cluster, topicIn(cluster, 'orders'), 1)
+    hook.answer = () => 200
+    await dead(cluster)
+    await ask(cluster, 'replay', { from: 'dead' })
+    await dead(cluster)
+    expect(hook.accepted).toContain('first')
+  })(),
 )

@@ -53,7 +53,11 @@ export interface Plan {
   readonly pacer: Pacer
   readonly retryId: string
   /** Hears of each attempt. */
-  readonly onAttempt: (attempt: PushAttempt, outcome: Outcome) => void
+  readonly onAttempt: (
+    attempt: PushAttempt,
+    outcome: Outcome,
+    sent: readonly LeasedRecord[],
+  ) => void
 }
 
 /** Dependencies of Courier. */
@@ -72,7 +76,7 @@ interface Held extends LeasedRecord {
 const decoder = new TextDecoder()
 
 /** Whether a record passes the filter. Names match in any case, as those of HTTP do. */
-export const passes = ({ headers }: Pick<Job, 'headers'>, { filter }: PushOptions): boolean =>
+const passes = ({ headers }: Pick<Job, 'headers'>, { filter }: PushOptions): boolean =>
   Object.entries(filter).every(([name, wanted]) =>
     headers.some(
       ({ key, value }) =>
@@ -273,7 +277,7 @@ export class Courier {
     // A repair during the request has ended the waits, and this one is among them.
     const isOutdated = this.#plan !== null && this.#plan.pacer !== pacer
     this.#settle(records, isOutdated ? { ...fate, delayMs: 0 } : fate)
-    plan.onAttempt(attempt, outcome)
+    plan.onAttempt(attempt, outcome, records)
     this.#pump()
   }
 

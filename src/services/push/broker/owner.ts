@@ -55,9 +55,12 @@ export class Owner {
       },
       measure: (input) => measure(broker, input),
       describe: async ({ name }) => {
-        const run = this.#runs.get(name)
-        if (run === undefined) throw new KafkaError(ErrorCode.NOT_COORDINATOR, 'The push is moving')
+        const run = this.#runOf(name)
         return run.status(true, await run.measure().catch(expected))
+      },
+      replay: ({ name, ...jobs }) => {
+        this.#runOf(name).replayed.add(jobs)
+        return Promise.resolve(null)
       },
       hurry: ({ name }) => hurry(broker, name),
       wake: async (key) => {
@@ -112,6 +115,12 @@ export class Owner {
     this.#storing.stop()
     for (const name of this.#runs.keys()) this.#end(name)
     await Promise.all(this.#closing)
+  }
+
+  #runOf(name: string): Run {
+    const run = this.#runs.get(name)
+    if (run !== undefined) return run
+    throw new KafkaError(ErrorCode.NOT_COORDINATOR, 'The push is moving')
   }
 
   #end(name: string): void {

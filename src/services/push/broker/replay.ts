@@ -1,25 +1,31 @@
-// Moves a push back to a place. A record that comes again is no longer dead, so its dead job is
-// marked as done. That happens last: a failure in between repeats a record, and loses none.
+// Moves a push back to a place. The log may lose a record before it comes again, so its dead job
+// ends only once the record is accepted, or has a new job. Until then the owner keeps the job in
+// mind. A new owner leaves it listed, which can repeat a record, and loses none.
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
 import { deepEqual } from '../../../cluster/image-delta.ts'
-import type { TopicImage } from '../../../cluster/image.ts'
-import { roleOf, withoutGap } from '../../../cluster/links/state.ts'
+import { isCopy, roleOf, withoutGap } from '../../../cluster/links/state.ts'
 import { offsetIn, type StoredPush } from '../../../cluster/pushes.ts'
 import { spansGap } from '../../../tier/bucket/offset-gap.ts'
-import { deadJobOf, readLetters, readPage } from '../../queues/broker/leader/dead-jobs.ts'
-import { recordsOf, unsettled } from '../../queues/broker/leader/dead-jobs.ts'
+import { deadJobOf, readLetters, unsettled } from '../../queues/broker/leader/dead-jobs.ts'
 import { doneIn } from '../../queues/core/state/archive.ts'
 import { NO_STATE, Step } from '../../queues/core/state/shard.ts'
 import { merged } from '../../queues/core/state/state.ts'
+import type { Job, LeasedRecord } from '../../queues/ports/queues.ts'
 import { DeliveryState, type QueueState, type StateBatch } from '../../queues/ports/state.ts'
 import type { PushFrom } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
-import { passes } from './courier.ts'
 import { store, topicOf } from './definitions.ts'
 import { begin, deadTopicOf, eachPartition, offsetsAt, queueOf } from './progress.ts'
 import { step } from './progress.ts'
+import { runTask, type ReplayedJobs } from './tasks.ts'
 
 const DONE = { deliveryState: DeliveryState.ARCHIVED, deliveryCount: 0 }
+/** One replay ends at most so many dead jobs. */
+const JOBS_MAX = 100_000
+
+/** The time tells apart two records at one offset, before and after a link's failover. */
+const nameOf = ({ partition, offset, timestampMs }: Job): string =>
+  `${partition}/${offset}/${timestampMs}`
 
 /** The part of a state that `rewrite` replaces. */
 type Progress = Pick<QueueState, 'startOffset' | 'stateBatches'>
@@ -64,7 +70,8 @@ export async function replay(
   const topic = topicOf(deps, push.topic)
   const offsets = await offsetsAt(deps, topic, from)
   const dead = deadTopicOf(deps, push)
-  const jobs = dead ? await replayedJobs(deps, push, { topic, dead }, offsets) : []
+  const jobs = dead && (await jobsFrom(deps, push, dead.id, offsets))
+  if (jobs) await runTask(deps, name, 'replay', { name, ...jobs })
   const past = await eachPartition(topic, async (at) => {
     const { startOffset } = await step(deps, Step.SUMMARY, { ...at, name })
     return Math.max(startOffset, offsetIn(push.past, at))
@@ -77,51 +84,81 @@ export async function replay(
     const role = roleOf(deps.member.image(), topic.id)
     return withoutGap(role, { ...at, offset: end }, doneOf(old) - doneOf(next))
   })
-  if (dead && jobs.length > 0)
-    await rewrite(deps, { topicId: dead.id, partition: 0, name }, (old) => withJobs(jobs, old))
   if (counts.some(spansGap)) return null
   return counts.reduce((sum, count) => sum + Math.max(0, count), 0)
 }
 
-/**
- * Returns the dead jobs whose records come again from `offsets` on, as done. After compaction,
- * a restore or a failover, a job can be the only copy of its record.
- */
-async function replayedJobs(
+/** Returns the dead jobs whose records lie at or after `offsets`. */
+async function jobsFrom(
   deps: PushDeps,
   push: StoredPush,
-  { topic, dead }: Record<'topic' | 'dead', TopicImage>,
+  topicId: string,
   offsets: readonly number[],
-): Promise<StateBatch[]> {
-  const own = { topicId: dead.id, partition: 0 }
-  const { start, end } = await deps.log.bounds(own)
-  const key = { ...own, groupId: queueOf(push).group }
-  const wanted: { partition: number; offset: number; timestampMs: number; at: number }[] = []
+): Promise<ReplayedJobs> {
+  const key = { topicId, partition: 0, groupId: queueOf(push).group }
+  const { start, end } = await deps.log.bounds(key)
+  const jobs: [string, number][] = []
   for (const range of await unsettled(deps.queueStates, key, { from: start, to: end })) {
-    for await (const letter of readLetters(deps, dead.id, range)) {
-      const { partition, offset, timestampMs, ...job } = deadJobOf(letter)
-      if (offset >= (offsets[partition] ?? Infinity) && passes(job, push.options))
-        wanted.push({ partition, offset, timestampMs, at: letter.offset })
+    for await (const letter of readLetters(deps, topicId, range)) {
+      const job = deadJobOf(letter)
+      if (job.offset < (offsets[job.partition] ?? Infinity)) continue
+      if (jobs.push([nameOf(job), letter.offset]) === JOBS_MAX) return { topicId, end, jobs }
     }
   }
-  const found: StateBatch[] = []
-  for (const [partition, jobs] of Map.groupBy(wanted, (job) => job.partition)) {
-    const target = { topicId: topic.id, partition }
-    const bounds = await deps.log.bounds(target)
-    const times = new Map<number, number>()
-    let readTo = 0
-    for (const { offset, timestampMs, at } of jobs.sort((a, b) => a.offset - b.offset)) {
-      if (offset < bounds.start || offset >= bounds.end) continue
-      if (offset >= readTo) {
-        const { batches, to } = await readPage(deps.log, target, offset)
-        times.clear()
-        readTo = to
-        for (const batch of batches)
-          for (const record of recordsOf(deps, batch)) times.set(record.offset, record.timestampMs)
+  return { topicId, end, jobs }
+}
+
+/** The dead jobs whose records a push sends again. */
+export class Replayed {
+  #topicId = ''
+  /** The jobs from this offset on have died since a replay, and are not read yet. */
+  #readTo = 0
+  /** The offsets of the jobs, by their record. */
+  readonly #awaited = new Map<string, Set<number>>()
+  readonly #ended: StateBatch[] = []
+
+  add({ topicId, end, jobs }: ReplayedJobs): void {
+    if (topicId !== this.#topicId) this.#ended.length = 0
+    if (topicId !== this.#topicId || this.#awaited.size >= JOBS_MAX) this.#awaited.clear()
+    if (this.#awaited.size === 0) this.#readTo = end
+    this.#topicId = topicId
+    for (const [record, at] of jobs)
+      this.#awaited.set(record, (this.#awaited.get(record) ?? new Set<number>()).add(at))
+  }
+
+  /** Notes the records that the receiver has accepted. A job that was sent back settles itself. */
+  accept(records: readonly LeasedRecord[]): void {
+    if (this.#awaited.size === 0) return
+    for (const record of records) if (record.isRetry !== true) this.#end(record, Infinity)
+  }
+
+  /** Marks the jobs as done whose records are accepted, or are in a later job. */
+  async save(deps: PushDeps, name: string): Promise<void> {
+    const [topicId, image] = [this.#topicId, deps.member.image()]
+    // A link can give the offsets of a mirror to other jobs.
+    if (!image.topicById(topicId) || isCopy(roleOf(image, topicId)))
+      return this.add({ topicId: '', end: 0, jobs: [] })
+    const own = { topicId, partition: 0 }
+    if (this.#awaited.size > 0) {
+      const { start, end } = await deps.log.bounds(own)
+      const range = { from: Math.max(start, this.#readTo), to: end }
+      for await (const letter of readLetters(deps, topicId, range)) {
+        if (topicId !== this.#topicId) return
+        const job = deadJobOf(letter)
+        if (job.hasRecord) this.#end(job, letter.offset)
+        this.#readTo = letter.offset + 1
       }
-      if (times.get(offset) === timestampMs)
-        found.push({ ...DONE, firstOffset: at, lastOffset: at })
     }
+    const jobs = topicId === this.#topicId ? this.#ended.splice(0) : []
+    if (jobs.length > 0) await rewrite(deps, { ...own, name }, (old) => withJobs(jobs, old))
   }
-  return found
+
+  /** Ends a record's jobs below an offset. */
+  #end(record: Job, below: number): void {
+    const offsets = this.#awaited.get(nameOf(record)) ?? new Set<number>()
+    for (const at of offsets)
+      if (at < below && offsets.delete(at))
+        this.#ended.push({ ...DONE, firstOffset: at, lastOffset: at })
+    if (offsets.size === 0) this.#awaited.delete(nameOf(record))
+  }
 }

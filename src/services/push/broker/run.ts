@@ -12,6 +12,7 @@ import { Pacer } from '../core/pacer.ts'
 import type { PushAttempt, PushStatus } from '../ports/pushes.ts'
 import { Courier, type CourierDeps, type Plan } from './courier.ts'
 import { begin, hasFailed, queueOf, step, survey, type Survey } from './progress.ts'
+import { Replayed } from './replay.ts'
 import { endOf, obstacleOf, routeOf, secretOf, shown, standbyOf } from './standing.ts'
 import type { Obstacle, Secret } from './standing.ts'
 import { expected } from './tasks.ts'
@@ -47,6 +48,7 @@ export class Run {
   push: StoredPush
   /** Resolves after the first try to measure. */
   readonly looked: Promise<void>
+  readonly replayed: Replayed = new Replayed()
   readonly #deps: CourierDeps
   readonly #courier: Courier
   readonly #loop: Loop
@@ -124,8 +126,9 @@ export class Run {
     this.#obstacle = obstacle
     if (this.#mustBegin) this.#loop.wake()
     if (secret === null || obstacle !== null || this.#mustBegin) return this.#courier.follow(null)
-    const onAttempt: Plan['onAttempt'] = (attempt, { kind }) => {
+    const onAttempt: Plan['onAttempt'] = (attempt, { kind }, records) => {
       this.#note(attempt)
+      if (kind === 'success') this.replayed.accept(records)
       if (kind !== 'gone') return
       const pausing = this.#store(push, { paused: kind }).catch(expected)
       this.#deps.supervisor.watch('pause a push', pausing)
@@ -140,6 +143,7 @@ export class Run {
     if (topic === undefined) return
     const failures = this.#failures
     const found = await survey(this.#deps, this.push, topic, this.#survey)
+    await this.replayed.save(this.#deps, this.push.name)
     const none = { from: Number.MAX_SAFE_INTEGER, limit: 0 }
     const topicId = member.image().topicByName(this.#deadTopic)?.id
     const dead = topicId === undefined ? null : await queues.deadJobs(queueOf(this.push), none)

@@ -22,10 +22,20 @@ export interface Backlog {
   readonly trouble: string | null
 }
 
+/** Dead jobs in their topic, each as the name of its record and its own offset. */
+export interface ReplayedJobs {
+  readonly topicId: string
+  /** The end of that topic before the replay. */
+  readonly end: number
+  readonly jobs: readonly (readonly [record: string, offset: number])[]
+}
+
 /** The tasks by name. */
 export interface Tasks {
   /** At the owner: measures a push anew. */
   describe(input: { name: string }): Promise<PushStatus>
+  /** At the owner: ends each of these jobs once its record is settled again. */
+  replay(input: ReplayedJobs & { name: string }): Promise<null>
   /** At any broker: the pushes that it runs, as last measured. */
   list(input: null): Promise<PushStatus[]>
   /** At the owner: deletes the group and the progress of a push that still has `revision`. */

@@ -190,7 +190,7 @@ export interface PushActions {
   /** Also ends the waits of the records that have failed. */
   resume: { request: Named; result: PushChanged }
   /**
-   * Sends the dead jobs again, or all records from a place on, which ends their dead jobs too.
+   * Sends the dead jobs again, or all records from a place on, whose delivery ends their jobs.
    * It moves no partition forward.
    * `records` counts the jobs, or the offsets that were done and now come again. It is null if the
    * gap of a restore hides their number.
