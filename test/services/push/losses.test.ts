@@ -130,3 +130,18 @@ test(
     expect((await ask(cluster, 'describe')).lagSeconds).toBeGreaterThan(9)
   }),
 )
+
+test(
+  'A power cut gives no new record an offset below the start',
+  withTopic({ 'ack.after': 'memory' }, async (cluster, hook) => {
+    await ask(cluster, 'create')
+    await ask(cluster, 'delete')
+    await produce(cluster, 'orders', ['old'])
+    await ask(cluster, 'create')
+    cluster.machine(1).powerCut()
+    await cluster.startAll()
+    await produce(cluster, 'orders', ['new'])
+    await drained(cluster)
+    expect(hook.accepted).toEqual(['new'])
+  }),
+)

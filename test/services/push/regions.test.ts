@@ -132,9 +132,12 @@ test('A push that is created after a failover goes on where that of the source w
     expect(cutover?.warnings.join()).toMatch(/do not exist here.*: hook/)
     await end(west, 'failover')
     await produce(west, 'orders', ['c'])
+    const more = { name: 'orders', count: 2, assignments: null }
+    await brokerOf(west).member.controller.createPartitions([more], false)
+    await produce(west, 'orders', ['d'], 1)
     await ask(west, 'create')
     await drained(west)
-    expect(hook.accepted).toEqual(['a', 'b', 'c'])
+    expect(hook.accepted.toSorted()).toEqual(['a', 'b', 'c', 'd'])
   }))
 
 test('A promotion tells how a push that the source has deleted starts anew', () =>

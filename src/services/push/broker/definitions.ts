@@ -17,7 +17,7 @@ import { PUSH_DEFAULTS } from '../ports/pushes.ts'
 import type { PushChange, PushChanged, PushRequest } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import type { CourierDeps } from './courier.ts'
-import { deadTopicOf, offsetsAt } from './progress.ts'
+import { deadTopicOf, offsetsAt, startOf } from './progress.ts'
 import { endOf, lackOf, obstacleNotes, secretOf, shown, standbyOf } from './standing.ts'
 import type { Secret } from './standing.ts'
 import { expected, runTask } from './tasks.ts'
@@ -163,7 +163,8 @@ export async function create(
     notes.push('Compaction can remove a record before its delivery. Set min.compaction.lag.ms')
   if (request.dryRun === true) return { push: shown(push), changes, notes }
   const first = from ?? (isBlind ? 'start' : 'end')
-  const start = { topicId: topic.id, offsets: await offsetsAt(deps, topic, first) }
+  const place = { name, from: first, continues: inherits && from === undefined }
+  const start = { topicId: topic.id, offsets: await startOf(deps, topic, place) }
   const past =
     first === 'end' ? NOWHERE : { ...start, offsets: await offsetsAt(deps, topic, 'end') }
   if (image.topicByName(OFFSETS_TOPIC) === undefined) {

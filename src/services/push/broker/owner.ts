@@ -17,7 +17,7 @@ import type { Attempts } from './attempt.ts'
 import type { PushDeps } from './context.ts'
 import type { CourierDeps } from './courier.ts'
 import { registerGauges } from './gauges.ts'
-import { forget, hurry, lostIn, measure } from './progress.ts'
+import { forget, hurry, lostIn, measure, pin } from './progress.ts'
 import { Run } from './run.ts'
 import { expected, homeOf, type Tasks } from './tasks.ts'
 
@@ -54,6 +54,7 @@ export class Owner {
         return this.#statuses()
       },
       measure: (input) => measure(broker, input),
+      pin: (input) => pin(broker, input),
       describe: async ({ name }) => {
         const run = this.#runOf(name)
         return run.status(true, await run.measure().catch(expected))

@@ -110,6 +110,34 @@ export const offsetsAt = (
     return Math.min(Math.max(from.offset, start), end)
   })
 
+/** Serves the task `pin`. */
+export async function pin(deps: PushDeps, at: Target & { end: number }): Promise<number> {
+  const leader = await leaderOf(deps.partitions, at)
+  const end = Math.min(at.end, leader.offsets.logEnd)
+  if ((await leader.pinOffsets(end)) !== false) return end
+  throw new OperatingError('retry', 'Cannot sync the topic')
+}
+
+/**
+ * Returns where a new push starts. If it `continues` the progress that a link has copied, a
+ * partition without any is newer than that push, and starts at 0.
+ */
+export async function startOf(
+  deps: PushDeps,
+  topic: TopicImage,
+  { name, from, continues }: { name: string; from: PushFrom; continues: boolean },
+): Promise<number[]> {
+  const offsets = await offsetsAt(deps, topic, from)
+  const hasState = async (at: Target): Promise<boolean> =>
+    (await step(deps, Step.SUMMARY, { ...at, name })).startOffset >= 0
+  const copied = continues ? await eachPartition(topic, hasState) : []
+  const isCopied = copied.includes(true)
+  return eachPartition(topic, async (at) => {
+    const end = isCopied && !copied[at.partition] ? 0 : (offsets[at.partition] ?? 0)
+    return end === 0 ? 0 : runTask(deps, at, 'pin', { ...at, end })
+  })
+}
+
 /** Gives a start to each partition that has none. A restore leaves a state without one. */
 export async function begin(deps: PushDeps, push: StoredPush, topic: TopicImage): Promise<void> {
   await eachPartition(topic, async (at) => {

@@ -42,6 +42,8 @@ export interface Tasks {
   forget(input: { name: string; topic: string; revision: number }): Promise<null>
   /** At the owner, which then has the latest target: ends the waits of the failed records. */
   hurry(input: { name: string }): Promise<null>
+  /** At a partition's leader: makes sure that no crash reuses an offset below the result. */
+  pin(input: Target & { end: number }): Promise<number>
   /** At a partition's leader: ends the waits in its memory. */
   wake(input: QueuePartitionKey): Promise<null>
   /** At a partition's leader. It reads the first batch unless its time is known. */
