@@ -6,6 +6,7 @@ import { SimCluster } from '../../simulator/cluster.ts'
 import { Hook, ask, untilPush, values } from '../../simulator/push/support.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
 import { COMPACTED, SMALL, produce, producerOf, remove, transact, trim } from '../links/actions.ts'
+import { configure } from '../links/actions.ts'
 import { topicIn } from '../links/regions.ts'
 
 const withTopic =
@@ -143,5 +144,19 @@ test(
     await produce(cluster, 'orders', ['new'])
     await drained(cluster)
     expect(hook.accepted).toEqual(['new'])
+  }),
+)
+
+test(
+  'No push settles offsets that a failover can give to other records',
+  withTopic({}, async (cluster, hook) => {
+    await ask(cluster, 'create')
+    await configure(cluster, 'orders', 'replication.mode', 'available')
+    await expect(ask(cluster, 'create', { name: 'late' })).rejects.toThrow('replication.mode')
+    await produce(cluster, 'orders', ['a'])
+    await cluster.sleep(1000)
+    expect([(await ask(cluster, 'describe')).state, hook.calls]).toEqual(['blocked', []])
+    await configure(cluster, 'orders', 'replication.mode', 'majority')
+    await cluster.until(() => hook.accepted.length === 1)
   }),
 )

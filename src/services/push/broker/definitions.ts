@@ -18,7 +18,7 @@ import type { PushChange, PushChanged, PushRequest } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import type { CourierDeps } from './courier.ts'
 import { deadTopicOf, offsetsAt, startOf } from './progress.ts'
-import { endOf, lackOf, obstacleNotes, secretOf, shown, standbyOf } from './standing.ts'
+import { endOf, lackOf, obstacleNotes, reuseOf, secretOf, shown, standbyOf } from './standing.ts'
 import type { Secret } from './standing.ts'
 import { expected, runTask } from './tasks.ts'
 
@@ -122,6 +122,8 @@ export async function create(
   const topic = topicOf(deps, request.topic)
   const image = member.image()
   checkLevel(image, deps.settings.broker.finalizesFeatures)
+  const reuse = reuseOf(deps, topic)
+  if (reuse !== null) throw invalid(`${reuse}.`)
   const known = pushOf(image, name)
   const blank: StoredPush = {
     name,

@@ -2,7 +2,7 @@
 // its author, and only for as long as the login with which that author has stored it would last.
 import { endOfLogin, type Login } from '../../../broker/security/sessions.ts'
 import { storesAhead } from '../../../cluster/decide/history.ts'
-import type { ClusterImage } from '../../../cluster/image.ts'
+import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { retryIdOf } from '../../../cluster/links/retries.ts'
 import { isCopy, roleOf } from '../../../cluster/links/state.ts'
 import { PUSHES, type StoredPush } from '../../../cluster/pushes.ts'
@@ -73,6 +73,13 @@ export function standbyOf(image: ClusterImage, topic: string): string | null {
     : `The link ${role.link} has moved ${topic} to another cluster`
 }
 
+/** Returns why new records may get offsets that a push has settled, or null. */
+export function reuseOf({ settings }: PushDeps, topic: TopicImage): string | null {
+  if (settings.topic(topic.configs).replicationMode !== 'available') return null
+  const cause = 'A failover would reuse offsets, and the push would skip their new records'
+  return `${cause}. Give ${topic.name} another replication.mode than available`
+}
+
 /** Returns the obstacle that a user must hear of first, or null if the push may deliver. */
 export function obstacleOf(
   deps: PushDeps,
@@ -94,7 +101,9 @@ export function obstacleOf(
   const lack = lackOf(deps, push, secret.identity)
   if (lack !== null)
     return blocked(`${author} lacks ${lack}. Grant it, or take over with '${alter}'`)
-  if (image.topicByName(topic) === undefined) return blocked(`The topic ${topic} does not exist`)
+  const found = image.topicByName(topic)
+  const fault = found ? reuseOf(deps, found) : `The topic ${topic} does not exist`
+  if (fault !== null) return blocked(fault)
   if (storesAhead(image).length > 0)
     return blocked('Another copy of this cluster has written to the bucket, and may deliver too')
   if (!deps.settings.read.boolean('push.enable')) return blocked('Its broker has push.enable=false')

@@ -88,7 +88,7 @@ export interface PushDefinition {
  *   paused    A user has paused it, until a user resumes it.
  *   gone      The status 410 has paused it, until a user resumes it.
  *   standby   Its topic is a mirror, or has moved to another cluster.
- *   blocked   It lacks a right, its secrets or its topic.
+ *   blocked   It lacks a right, its secrets, or a topic that never reuses offsets.
  *   unknown   The broker that runs it does not respond, or has not measured it yet.
  */
 export const PUSH_STATES = [
