@@ -69,3 +69,15 @@ test('Retry-After delays its record, and with 429 or 503 the push for at most an
   pacer.judge(trial(1), reply(503, '86400'), 0)
   expect(pacer.nextMs).toBe(3_600_000)
 })
+
+test('A batch is split if it keeps getting 503 while others succeed', () => {
+  const lastFate = (records: number, others: number): string | undefined => {
+    const pacer = pacerOf({ batch: 10, attempts: 1 })
+    return Array.from({ length: 4 }, (_, at) => {
+      pacer.judge(trial(1, { offset: 10 + at }), reply(others), 0)
+      return pacer.judge(trial(1, { records }), reply(503), 0).action
+    }).at(-1)
+  }
+  expect(lastFate(10, 200)).toBe('release')
+  expect([lastFate(10, 503), lastFate(1, 200)]).toEqual(['defer', 'defer'])
+})

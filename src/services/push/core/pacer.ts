@@ -7,6 +7,7 @@
 //
 // While the receiver is down, one record at a time probes it. Nothing tells a few bad records from
 // a receiver that fails on all, so those die. The queue stores the counts and the waits.
+import { Cache } from '../../../base/collections/cache.ts'
 import { backoffMs, type RetryPolicy } from '../../../flow/backoff.ts'
 import type { Settlement } from '../../queues/ports/queues.ts'
 import type { PushOptions } from '../ports/pushes.ts'
@@ -17,6 +18,7 @@ const RECORD_RETRY: RetryPolicy = { firstMs: 5000, waitMsMax: 6 * 3_600_000 }
 const PROBE_RETRY: RetryPolicy = { firstMs: 1000, waitMsMax: 30_000 }
 const JITTER = 0.2
 const DOWN_AFTER = 16
+const SPLIT_AFTER = 4
 /** A probe passes at most this many records, which may be all bad. */
 const PROBE_DEPTH_MAX = 1024
 /** The statuses with which a working receiver refuses one request. */
@@ -57,6 +59,8 @@ export class Pacer {
   #probes = 0
   /** The records that have failed, until a success that is no probe. The outage may be older. */
   #failed: Set<string> | null = new Set()
+  /** By a batch's first record: how often it has got 503 right after a success. */
+  readonly #refusals = new Cache<string, number>({ entriesMax: PROBE_DEPTH_MAX })
   #heldMs = -Infinity
   #slotMs = -Infinity
 
@@ -116,7 +120,7 @@ export class Pacer {
     if (kind === 'gone') return { action: 'defer' }
     const wasDown = this.isDown
     const isAbsent = kind === 'refused' || outcome.isUnsent === true || BUSY.includes(status)
-    const counts = !wasDown && !isAbsent
+    const counts = !wasDown && (!isAbsent || (status === 503 && this.#isSingledOut(trial)))
     if (!isBlamed && !wasDown && (isAbsent || this.#isNew(trial))) this.#streak++
     if (this.#streak <= 0) this.#failed?.clear()
     if (this.isDown && (!wasDown || passed !== null))
@@ -134,6 +138,18 @@ export class Pacer {
     if (this.#failed?.add(`${partition}/${offset}`).size !== size) return true
     // A record's first attempt alone is its second if the first was in a batch.
     return attempt <= (this.#options.batch > 1 ? 2 : 1)
+  }
+
+  /**
+   * Whether a batch keeps failing between successes. Platforms answer 503 if a record crashes
+   * their function. One counted attempt sends the records alone, and kills none.
+   */
+  #isSingledOut({ records, partition, offset }: Trial): boolean {
+    if (records === 1 || this.#streak > 0) return false
+    const first = `${partition}/${offset}`
+    const refusals = (this.#refusals.get(first) ?? 0) + 1
+    this.#refusals.set(first, refusals)
+    return refusals >= SPLIT_AFTER
   }
 
   #hold(untilMs: number): void {
