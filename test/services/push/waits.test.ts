@@ -107,3 +107,13 @@ test('A batch that a busy receiver has refused comes again whole', () =>
     await cluster.sleep(10_000)
     expect(hook.calls.map(({ records }) => records.length)).toEqual([100, 100])
   }))
+
+test('The end of the order frees the records that wait for their key', () =>
+  pushing({ ordered: true }, async (cluster, hook) => {
+    hook.refuseBad(422)
+    await add(cluster, 'bad', 'behind')
+    await cluster.sleep(2000)
+    expect(hook.accepted).toEqual([])
+    await ask(cluster, 'alter', { options: { ordered: false } })
+    await cluster.until(() => hook.accepted.length === 1, 2000)
+  }))

@@ -108,7 +108,8 @@ export async function alter(
   if (change.dryRun === true) return { push: shown(push), ...said }
   const result = { ...(await store(deps, push, secret)), ...said }
   const isRepair = said.changes.some((name) => ['url', 'secrets', 'headers'].includes(name))
-  return isRepair ? hurried(deps, result) : result
+  const endsOrder = before.options.ordered && !push.options.ordered
+  return isRepair || endsOrder ? hurried(deps, result, endsOrder) : result
 }
 
 /** Serves `create`. The start is fixed before it returns. */
@@ -179,11 +180,15 @@ export async function create(
 }
 
 /** Adds to a stored change that the failed records come again now, as a repair calls for. */
-export async function hurried(deps: DefinitionDeps, result: PushChanged): Promise<PushChanged> {
+export async function hurried(
+  deps: DefinitionDeps,
+  result: PushChanged,
+  endsOrder = false,
+): Promise<PushChanged> {
   const { name } = result.push
   try {
     await deps.log.fresh.catchUp()
-    await runTask(deps, name, 'hurry', { name })
+    await runTask(deps, name, 'hurry', { name, endsOrder })
     return result
   } catch (error) {
     const note = `Its failed records keep their waits: ${expected(error).message}`

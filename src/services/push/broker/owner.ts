@@ -63,10 +63,10 @@ export class Owner {
         this.#runOf(name).replayed.add(jobs)
         return Promise.resolve(null)
       },
-      hurry: ({ name }) => hurry(broker, name),
-      wake: async (key) => {
+      hurry: (input) => hurry(broker, input),
+      wake: async ({ endsOrder, ...key }) => {
         await leaderOf(broker.partitions, key)
-        await broker.queueLeader.loaded()?.queues.hurry(key)
+        await broker.queueLeader.loaded()?.queues[endsOrder ? 'reset' : 'hurry'](key)
         return null
       },
       forget: async ({ name, topic, revision }) => {

@@ -150,14 +150,17 @@ export async function begin(deps: PushDeps, push: StoredPush, topic: TopicImage)
 }
 
 /** Serves the task `hurry`. The attempts keep their count. A mirror's state is the link's. */
-export async function hurry(deps: PushDeps, name: string): Promise<null> {
+export async function hurry(
+  deps: PushDeps,
+  { name, endsOrder }: Parameters<Tasks['hurry']>[0],
+): Promise<null> {
   const image = deps.member.image()
   const push = pushOf(image, name)
   for (const topic of push ? [image.topicByName(push.topic), deadTopicOf(deps, push)] : []) {
     if (topic === undefined || isCopy(roleOf(image, topic.id))) continue
     await eachPartition(topic, async (at) => {
       await step(deps, Step.HURRY, { ...at, name })
-      await runTask(deps, at, 'wake', { ...at, groupId: PUSH_GROUPS + name })
+      await runTask(deps, at, 'wake', { ...at, groupId: PUSH_GROUPS + name, endsOrder })
     })
   }
   return null

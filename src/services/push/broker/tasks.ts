@@ -41,11 +41,11 @@ export interface Tasks {
   /** At the owner: deletes the group and the progress of a push that still has `revision`. */
   forget(input: { name: string; topic: string; revision: number }): Promise<null>
   /** At the owner, which then has the latest target: ends the waits of the failed records. */
-  hurry(input: { name: string }): Promise<null>
+  hurry(input: { name: string; endsOrder: boolean }): Promise<null>
   /** At a partition's leader: makes sure that no crash reuses an offset below the result. */
   pin(input: Target & { end: number }): Promise<number>
-  /** At a partition's leader: ends the waits in its memory. */
-  wake(input: QueuePartitionKey): Promise<null>
+  /** At a partition's leader: ends the waits in its memory, with `endsOrder` also for keys. */
+  wake(input: QueuePartitionKey & { endsOrder: boolean }): Promise<null>
   /** At a partition's leader. It reads the first batch unless its time is known. */
   measure(input: QueuePartitionKey & { from: number; oldestMs: number | null }): Promise<Backlog>
 }
