@@ -1,7 +1,7 @@
 // A record that a replay has settled again loses its dead job, and no other job leaves the list.
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../simulator/cluster.ts'
-import { Hook, ask, untilPush } from '../../simulator/push/support.ts'
+import { Hook, ask, untilPush, values } from '../../simulator/push/support.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { COMPACTED, SMALL, produce, trim } from '../links/actions.ts'
 import { brokerOf, topicIn } from '../links/regions.ts'
@@ -133,4 +133,18 @@ test.each([
     await dead(cluster)
     expect(hook.accepted).toContain('first')
   })(),
+)
+
+test(
+  'A job that dies during a deletion does not pass to the next push of that name',
+  refusing({}, async (cluster, hook) => {
+    hook.answer = () => cluster.sleep(Math.ceil(hook.calls.length / 2)).then(() => 422)
+    await ask(cluster, 'alter', { options: { concurrency: 200 } })
+    await cluster.sleep(2000)
+    await produce(cluster, 'orders', values(200))
+    await cluster.sleep(30)
+    await ask(cluster, 'delete')
+    await ask(cluster, 'create')
+    expect(await dead(cluster)).toEqual([])
+  }),
 )

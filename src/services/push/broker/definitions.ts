@@ -211,13 +211,19 @@ export async function remove(deps: DefinitionDeps, push: StoredPush): Promise<Pu
   const paused = `Its deletion is not finished. Repeat 'stratalog push delete ${name}'`
   const result = await store(deps, { ...push, paused })
   const { revision } = result.push
-  await log.fresh.catchUp()
-  if (isOwn(member.image())) {
+  const dropJobs = async (): Promise<void> => {
     const dead = deadTopicOf(deps, push)
     const outcomes =
       dead && (await member.controller.deleteTopics([{ name: null, topicId: dead.id }]))
     check(outcomes?.[0], ', so the push is paused')
+  }
+  await log.fresh.catchUp()
+  if (isOwn(member.image())) {
+    await dropJobs()
     await runTask(deps, name, 'forget', { name, topic, revision })
+    // A running request could add a job for as long as the push had its progress.
+    await log.fresh.catchUp()
+    await dropJobs()
   }
   await member.controller.alterPush({ name, revision, push: null })
   return { ...result, push: shown(push) }
