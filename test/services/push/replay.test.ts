@@ -148,3 +148,16 @@ test(
     expect(await dead(cluster)).toEqual([])
   }),
 )
+
+test(
+  'A replayed job that fails again has a lag that grows',
+  refusing({}, async (cluster) => {
+    await produce(cluster, 'orders', ['a'])
+    await dead(cluster)
+    await ask(cluster, 'alter', { options: { attempts: 25 } })
+    await ask(cluster, 'replay', { from: 'dead' })
+    await cluster.sleep(10_000)
+    const { lagSeconds, retentionUsed } = await ask(cluster, 'describe')
+    expect([Number(lagSeconds) > 10, retentionUsed]).toEqual([true, 0])
+  }),
+)

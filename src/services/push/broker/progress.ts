@@ -180,7 +180,7 @@ export async function forget(deps: PushDeps, name: string, topicName: string): P
 }
 
 /** Returns the time of the first record in a range, or null if it has none. */
-async function firstTime(
+export async function firstTime(
   { log, ports }: PushDeps,
   at: Target,
   range: Range,

@@ -11,7 +11,7 @@ import { Step } from '../../queues/core/state/shard.ts'
 import { Pacer } from '../core/pacer.ts'
 import type { PushAttempt, PushStatus } from '../ports/pushes.ts'
 import { Courier, type CourierDeps, type Plan } from './courier.ts'
-import { begin, hasFailed, queueOf, step, survey, type Survey } from './progress.ts'
+import { begin, firstTime, hasFailed, queueOf, step, survey, type Survey } from './progress.ts'
 import { Replayed } from './replay.ts'
 import { endOf, obstacleOf, routeOf, secretOf, shown, standbyOf } from './standing.ts'
 import type { Obstacle, Secret } from './standing.ts'
@@ -35,6 +35,8 @@ interface Measured extends Survey {
   readonly atMs: number
   readonly deadJobs: number
   readonly retrying: number
+  /** When the oldest replayed job has died, if one has failed again. No retention applies. */
+  readonly retriedMs: number | null
 }
 
 /** The status of a push of which nothing has been measured. */
@@ -149,13 +151,16 @@ export class Run {
     const dead = topicId === undefined ? null : await queues.deadJobs(queueOf(this.push), none)
     const { count: deadJobs = 0, retrying = 0 } = dead ?? {}
     const key = { topicId: topicId ?? '', partition: 0, name: this.push.name }
-    const isRetried = retrying > 0 && hasFailed(await step(this.#deps, Step.READ, key))
+    const state = retrying > 0 ? await step(this.#deps, Step.READ, key) : null
+    const isRetried = state !== null && hasFailed(state)
+    const from = state?.startOffset ?? 0
+    const retriedMs = isRetried ? await firstTime(this.#deps, key, { from, to: from + 1 }) : null
     if (topic.id !== this.#topic?.id) return
     const records = found.records === null ? null : found.records + retrying
     // The failures end with their records, because no success may come to end them.
     if (records === 0 && deadJobs === 0 && failures === this.#failures) this.#failures = 0
     const atMs = ports.clock.wallMs()
-    const more = { records, deadJobs, retrying, atMs, topicId: topic.id }
+    const more = { records, deadJobs, retrying, retriedMs, atMs, topicId: topic.id }
     this.#survey = { ...found, ...more, hasFailed: found.hasFailed || isRetried }
   }
 
@@ -170,7 +175,8 @@ export class Run {
     const { records, lost, atMs, oldestMs, sizeUsed, retentionMs, deadJobs, isBlind } = this.#survey
     const lagMs = Math.max(0, (failure ? ports.clock.wallMs() : atMs) - (oldestMs ?? atMs))
     const retentionUsed = Math.min(1, Math.max(sizeUsed, lagMs / retentionMs))
-    const lagSeconds = isBlind ? null : Math.floor(lagMs) / 1000
+    const waitedMs = Math.max(lagMs, atMs - (this.#survey.retriedMs ?? atMs))
+    const lagSeconds = isBlind ? null : Math.floor(waitedMs) / 1000
     const lag = { lagRecords: records, lagSeconds, retentionUsed }
     return { ...status, ...lag, deadJobs, lost: bothLost(status.lost, lost) }
   }
