@@ -17,7 +17,7 @@ import { qualified, topicPrefix } from '../../schemas/ports/contexts.ts'
 import { registerSchema } from '../../schemas/routes/handler.ts'
 import { fromJson } from '../core/otlp/json.ts'
 import { REQUESTS } from '../core/otlp/messages.ts'
-import { PayloadError, check, split } from '../core/otlp/protobuf.ts'
+import { PayloadError, check, hasItems, split } from '../core/otlp/protobuf.ts'
 import { TURN_BYTES, recordsOf, roomOf } from '../core/otlp/records.ts'
 import { failureBody, statusOf, successBody, type Shortfall } from '../core/otlp/responses.ts'
 import { rowSchema, rowsOf, type RowSignal } from '../core/otlp/rows.ts'
@@ -73,15 +73,20 @@ export class OtlpHandler {
     try {
       let request = await readBody(context, { compression, bodyBytesMax, reserve: take })
       take(Math.max(0, request.length - taken))
+      let unknown = 0
       if (isJson && request.length > 0) {
-        const steps = fromJson(REQUESTS[signal], new JsonReader(jsonText(request)), bodyBytesMax)
+        const json = new JsonReader(jsonText(request))
+        const steps = fromJson(REQUESTS[signal], json, bodyBytesMax, () => unknown++)
         let step = steps.next()
         for (; step.done !== true; step = steps.next()) await pause()
         request = step.value
       }
       check(REQUESTS[signal], request)
-      const shortfall =
+      let shortfall =
         request.length > 0 ? await this.#store(context, endpoint, signal, request, pause) : null
+      // OTLP forbids refusing unknown members, but they may be another signal's items.
+      if (unknown > 0 && !hasItems(REQUESTS[signal], request))
+        shortfall ??= { rejected: 0, message: `The request has no ${signal} in OTLP's form.` }
       return context.body(successBody(isJson, signal, shortfall), 200, { 'content-type': type })
     } catch (error) {
       if (error instanceof PayloadError) {

@@ -91,6 +91,18 @@ describe('an OTLP endpoint', () => {
     },
   )
 
+  test.each([
+    ['{"resourceSpans":[{"scopeSpans":[{"spans":[{}]}]}]}', true],
+    ['{"resourceLogs":[{"scopeLogs":[{"logs":[{}]}]}]}', true],
+    ['{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"new":1}]}]}]}', false],
+    ['{"resourceLogs":[]}', false],
+  ])('warns if it ignores all that a request has: %s', async (body, warns) => {
+    const { app } = await open()
+    const init = { method: 'POST', body, headers: { 'content-type': 'application/json' } }
+    const response = await app.request('/v1/in/otel/v1/logs', init)
+    expect([response.status, /has no logs/.test(await response.text())]).toEqual([200, warns])
+  })
+
   test('bounds the memory of unfinished requests, and frees it', async () => {
     const { send } = await open({ bodyBytesMax: 1000 })
     const replies = await Promise.all(Array.from({ length: 30 }, () => send('x'.repeat(800))))

@@ -48,6 +48,7 @@ export function* fromJson(
   message: Message,
   json: JsonSource,
   bytesMax: number,
+  onUnknown?: () => void,
 ): Generator<void, Uint8Array> {
   const out = new Writer(4096)
   let turnEnd = TURN_BYTES
@@ -60,6 +61,7 @@ export function* fromJson(
   function* writeMessage({ byName }: Message): Generator<void> {
     for (let more = json.enter('object'); more; more = json.next('object')) {
       const field = byName.get(json.name())
+      if (field === undefined) onUnknown?.()
       try {
         if (field === undefined || json.kind() === 'null') yield* skipValue()
         else if (field.isRepeated) yield* writeList(field)

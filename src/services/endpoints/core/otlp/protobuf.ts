@@ -83,6 +83,13 @@ export function* childrenOf(message: Message, bytes: Uint8Array): Generator<Chil
   }
 }
 
+/** Whether a valid message is an item, or has one. */
+export function hasItems(message: Message, bytes: Uint8Array): boolean {
+  for (const [, inner, content] of childrenOf(message, bytes))
+    if (hasItems(inner, content)) return true
+  return !message.fields.some((field) => field.leadsToItems)
+}
+
 /** Returns all other fields, such as the resource. The message's items share them. */
 export function sharedOf(message: Message, bytes: Uint8Array): Uint8Array {
   const shared = new Writer(0)
