@@ -136,8 +136,10 @@ export class Replayed {
   async save(deps: PushDeps, name: string): Promise<void> {
     const [topicId, image] = [this.#topicId, deps.member.image()]
     // A link can give the offsets of a mirror to other jobs.
-    if (!image.topicById(topicId) || isCopy(roleOf(image, topicId)))
-      return this.add({ topicId: '', end: 0, jobs: [] })
+    if (!image.topicById(topicId) || isCopy(roleOf(image, topicId))) {
+      this.add({ topicId: '', end: 0, jobs: [] })
+      return
+    }
     const own = { topicId, partition: 0 }
     if (this.#awaited.size > 0) {
       const { start, end } = await deps.log.bounds(own)
