@@ -22,7 +22,7 @@
 //   <xx>/<topicId>/<partition>/times/                 see times/time-index.ts
 //   <xx>/<topicId>/<partition>/past/                  see compacted/past.ts
 //   <xx>/<topicId>/<partition>/scrub/<base>           see audit/ledger.ts
-//   <xx>/<topicId>/aside/                             see services/restore/core/aside.ts
+//   <xx>/<topicId>/aside/                             see rewind/aside.ts
 //   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //
 // Offsets are padded to 20 digits so that keys sort in offset order. kinds.ts lists the kinds.

@@ -9,7 +9,7 @@ import { restoreCluster, type Restored } from '../../../src/services/restore/bro
 import { Settings } from '../../../src/config/settings.ts'
 import { auditHead } from '../../../src/tier/audit/audit-head.ts'
 import { auditPartition } from '../../../src/tier/audit/audit-partition.ts'
-import { asideBatches, listAsides } from '../../../src/services/restore/core/aside.ts'
+import { asideBatches, listAsides } from '../../../src/tier/rewind/aside.ts'
 import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
 import { archiveEnd } from '../../../src/tier/manifest/manifest.ts'
 import { stableEnd } from '../../../src/tier/read/aborted.ts'

@@ -15,7 +15,7 @@ import { hasObjects, listUnordered } from '../../../tier/bucket/bulk-operations.
 import { claimBucket, raiseClosure, readOwner } from '../../../tier/bucket/claim.ts'
 import { readMark } from '../../../tier/bucket/history-mark.ts'
 import { copySnapshot } from '../../../tier/bucket/snapshot.ts'
-import { listAsides, viewOf } from '../../../services/restore/core/aside.ts'
+import { listAsides, viewOf } from '../../../tier/rewind/aside.ts'
 import { copyMoments } from '../../../services/restore/core/moments.ts'
 import { copyTails } from '../../../services/diskless/core/copy-tails.ts'
 import { encryptedStore } from '../../../tier/encryption/encrypted-store.ts'

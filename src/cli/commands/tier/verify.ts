@@ -24,7 +24,7 @@ import { formatFindings, isHarmful, offlineFinding } from '../../../tier/audit/r
 import { listAll } from '../../../tier/bucket/bulk-operations.ts'
 import { decodeMark } from '../../../tier/bucket/history-mark.ts'
 import { decodeClusterSnapshot } from '../../../tier/bucket/snapshot.ts'
-import { asideKey, listAsides, viewOf } from '../../../services/restore/core/aside.ts'
+import { asideKey, listAsides, viewOf } from '../../../tier/rewind/aside.ts'
 import { decodeMoment } from '../../../services/restore/core/moments.ts'
 import { INTAKE_PREFIX, RECEIPTS_PREFIX } from '../../../tier/intake/intake-keys.ts'
 import { decodeIntake } from '../../../tier/intake/intake-object.ts'

@@ -12,7 +12,7 @@ import { archiveEnd } from '../../../tier/manifest/manifest.ts'
 import type { RepairPorts } from '../../../tier/repair/gaps.ts'
 import { ManifestRecovery } from '../../../tier/repair/recover.ts'
 import { listLacking } from '../../../tier/secondary/lacking.ts'
-import { copySegments, viewOf } from '../core/aside.ts'
+import { copySegments, viewOf } from '../../../tier/rewind/aside.ts'
 import type { RestoreOptions } from './plan.ts'
 
 /** Throws `refused` if the store lacks records. It only warns in a dry run, or with consent. */

@@ -26,7 +26,7 @@ import {
   type DownloadPorts,
 } from '../../../tier/compacted/download.ts'
 import { openPast, type PastName } from '../../../tier/compacted/past.ts'
-import { copySegments, setAside } from './aside.ts'
+import { copySegments, setAside } from '../../../tier/rewind/aside.ts'
 import { shortenPast } from './return.ts'
 import { putFile } from '../../../tier/rewind/rewind.ts'
 import { Shortener, type Truncation, type Shortened } from '../../../tier/rewind/shorten.ts'
