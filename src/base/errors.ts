@@ -31,6 +31,8 @@ export class OperatingError extends Error {
 /** The store has an object, but refuses to read it (`offline`) or to destroy it (`locked`). */
 export class BarredError extends OperatingError {
   readonly bar: 'offline' | 'locked'
+  /** The store that has refused. A reader of several stores sets it. */
+  url?: string
 
   constructor(bar: BarredError['bar'], message: string, cause?: unknown, gist?: string) {
     super('refused', message, cause, gist)

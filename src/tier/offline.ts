@@ -62,7 +62,8 @@ export function offlineError(
   { store, identity, entry }: OfflinePlace,
   cause?: unknown,
 ): BarredError {
-  const message = `Cannot read ${store.traits.url}: ${offlineText(identity, entry)}`
+  const { url = store.traits.url } = isOffline(cause) ? cause : {}
+  const message = `Cannot read ${url}: ${offlineText(identity, entry)}`
   return new BarredError('offline', message, cause, `${identity.topicName} is offline`)
 }
 

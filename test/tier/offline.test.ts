@@ -63,6 +63,13 @@ test('a read uses a store that has the segment online, and blames no store', asy
   expect(bed.tier.work.tasks().some((task) => task.hasWork(offset(12)))).toBe(false)
 })
 
+test.each(['flip', 'lose'] as const)('after a %s, a read names the offline copy', async (harm) => {
+  const bed = await filled(2, 'main', 'cold')
+  setClass(bed, 'cold', 'GLACIER', 0)
+  bed.bucket()[harm](must(segmentsIn(bed.bucket())[0], 'A segment'), 100)
+  await expect(bed.readAll()).rejects.toThrow('sim://cold: one segment with offsets 0-5')
+})
+
 test('a secondary store gets all online segments, and publishes none beyond a hole', async () => {
   const bed = await filled(6, 'main')
   setClass(bed, 'main', 'GLACIER', 1, 3, 4)

@@ -335,7 +335,9 @@ export class BlockReader {
     const name = blockKey(key, i)
     const isValid = isAuthentic || (await this.#isValid(place.entry, i, fetched.bytes))
     if (!isValid) fetched.lease.release()
-    const block = isValid ? fetched : await this.#fetchFromOtherStore(place, key, i, signal)
+    const block = isValid
+      ? fetched
+      : await this.#fetchFromOtherStore(place, key, i, signal).catch(explainSegment(place))
     if (block === null) {
       throw new OperatingError(
         'corrupt',
@@ -394,7 +396,9 @@ export class BlockReader {
         Promise.resolve(bytes.length === length)
       const other =
         store instanceof FailoverStore
-          ? await store.getVerified(key, { range, signal }, hasFullLength)
+          ? await store
+              .getVerified(key, { range, signal }, hasFullLength)
+              .catch(explainSegment(place))
           : null
       if (other !== null) {
         return { lease: new BufferLease(other.bytes, null, references), isAuthentic: false }

@@ -94,7 +94,7 @@ export class FailoverStore implements ObjectStore {
 
   /**
    * Rereads corrupt data from each store in turn until `isValid` accepts a copy. Returns null if no
-   * copy is valid or there are no secondary stores.
+   * copy is valid or there are no secondary stores. Throws `offline` if a thaw may bring one.
    */
   async getVerified(
     key: string,
@@ -102,6 +102,7 @@ export class FailoverStore implements ObjectStore {
     isValid: (bytes: Uint8Array) => Promise<boolean>,
   ): Promise<ObjectBytes | null> {
     const invalid: string[] = []
+    let offline: Error | null = null
     const replicas = this.#healthyFirst()
     if (replicas.length === 1) return null
     for (const replica of replicas) {
@@ -115,8 +116,10 @@ export class FailoverStore implements ObjectStore {
         invalid.push(name)
       } catch (error) {
         if (!this.#shouldFailOver(error, health)) throw error
+        if (isOffline(error)) offline = error
       }
     }
+    if (offline !== null) throw offline
     return null
   }
 
@@ -148,7 +151,9 @@ export class FailoverStore implements ObjectStore {
     if (known !== undefined && clock.monotonicMs() - known.atMs < OFFLINE_MS)
       return Promise.reject(known.error)
     return replica.store.get(key, options).catch((error: unknown) => {
-      if (isOffline(error)) offline.set(key, { error, atMs: clock.monotonicMs() })
+      if (!isOffline(error)) throw error
+      error.url = replica.store.traits.url
+      offline.set(key, { error, atMs: clock.monotonicMs() })
       throw error
     })
   }

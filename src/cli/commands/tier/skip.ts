@@ -6,10 +6,9 @@ import { Command } from 'commander'
 import { BarredError, OperatingError, UsageError } from '../../../base/errors.ts'
 import { offset } from '../../../base/units.ts'
 import { mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
-import { decodeSnapshot } from '../../../cluster/snapshot.ts'
+import { gatewayFactsOf } from '../../../cluster/gateway-routing.ts'
 import { checkUnheld } from '../../../services/holds/commands/bucket.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
-import { newestSnapshot } from '../../../tier/bucket/snapshot.ts'
 import {
   LostRecords,
   checkRequestedRanges,
@@ -33,6 +32,7 @@ import {
   KEY_FILE_OPTION,
   keyFileWords,
   manifestsOf,
+  newestImage,
   withTier,
   type OpenTools,
   type StoreFlags,
@@ -55,6 +55,8 @@ interface Loss {
 }
 
 const KEEP_COPY = 'The damaged objects would be deleted: copy them, and then pass --ignore-holds'
+const OTHER_STORES =
+  'a skip also deletes these records from the other stores, so first thaw and check them there'
 const ALL = { from: offset(0), to: offset(Number.MAX_SAFE_INTEGER) }
 
 /** The `tier skip` command. */
@@ -83,7 +85,8 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
       await withTier(services, flags, async (tools) => {
         if (!isDryRun && flags.ignoreHolds !== true) await checkUnheld(tools, topic, KEEP_COPY)
         const place = { topic, index }
-        const isPacked = await hasPacks(tools, topic)
+        const image = await newestImage(tools)
+        const isPacked = image !== null && mayHavePlaceholders(image, image.topicByName(topic))
         const manifests = await manifestsOf(tools, flags, isPacked ? undefined : topic)
         const manifest = manifests.find((one) => one.topicName === topic && one.partition === index)
         const asksLeader = isPacked && hasBroker(flags)
@@ -110,6 +113,8 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
         const empty = `every ${which} record of ${topic}-${index} can be read${advice}`
         await printRows(io, rows, { json: flags.json === true, empty })
         if (lost.length === 0) return
+        const { stores = [] } = (image && gatewayFactsOf(image)) ?? {}
+        if (isDryRun && stores.length > 1) await io.err.write(`warning: ${OTHER_STORES}\n`)
         const skip = suggestedCommand(topic, flags, lost)
         const message = isDryRun
           ? `these records are lost; to let consumers skip them: ${skip}`
@@ -120,12 +125,6 @@ export function skipCommand(io: Io, services: NonNullable<Services['tier']>): Co
 }
 
 const hasBroker = (flags: SkipFlags): boolean => (flags.bootstrap ?? flags.profile) !== undefined
-
-async function hasPacks({ store, crypto }: OpenTools, topic: string): Promise<boolean> {
-  const snapshot = await newestSnapshot(store, crypto, () => undefined)
-  const image = snapshot && decodeSnapshot(snapshot.metadata)
-  return image !== null && mayHavePlaceholders(image, image.topicByName(topic))
-}
 
 async function packedLoss(
   io: Io,
