@@ -41,7 +41,7 @@ test('topic lock shows the cost and asks, and then retention can only grow', asy
 
   const alter = 'topic alter books --config'
   expect(await stage.fails('topic delete books')).toContain('books is locked')
-  expect(await stage.fails(`${alter} retention.ms=${DAY_MS}`)).toContain('cannot shrink')
+  expect(await stage.fails(`${alter} retention.ms=${9 * DAY_MS}`)).toContain('cannot shrink')
   expect(await stage.fails(`${alter} retention.bytes=1`)).toContain('retention.bytes=-1')
   expect(await stage.fails('topic alter books --unset retention.ms')).toContain('needs its own')
   expect(await stage.fails('topic alter books --unset tier.lock.mode')).toContain('keeps tier.lock')
@@ -56,6 +56,19 @@ test('topic lock shows the cost and asks, and then retention can only grow', asy
   await stage.ok(`${alter} retention.ms=${4000 * DAY_MS} --yes`)
   await stage.ok(`${alter} tier.lock.mode=none`)
   await stage.ok('topic delete books')
+})
+
+test('topic lock keeps the mode and the use of the disk, and names the mode', async () => {
+  await stage.ok('topic create trial --config retention.bytes=5000000')
+  await stage.ok('topic lock trial --retention 1y --mode governance --yes')
+  const longer = 'topic lock trial --retention 2y'
+  expect(await stage.fails(`${longer} --mode compliance`)).toContain('in compliance mode')
+  await stage.ok(`${longer} --yes`)
+  expect(await stage.ok('topic describe trial')).toMatch(
+    /local.retention.bytes +5000000 .*local.retention.ms +604800000 .*mode +governance/s,
+  )
+  expect((await stage.run('topic lock trial --retention 100y --yes')).err).toContain('99 years')
+  await stage.ok('topic lock trial --retention 99y --yes')
 })
 
 test('askForLock() does not take unreadable settings for those of an unlocked topic', async () => {

@@ -26,7 +26,7 @@ export interface ConsentFlags {
 export const yesOption = (): Option => new Option('--yes', 'lock without asking')
 
 interface LockFlags extends ClientFlags, ConsentFlags {
-  readonly mode: LockMode
+  readonly mode?: LockMode
   readonly retention: string
 }
 
@@ -41,13 +41,13 @@ function retentionOf(text: string): number {
 export function lockCommand(io: Io): Command {
   const modes = new Option(
     '--mode <mode>',
-    'governance lets a special right in the cloud lift locks',
+    "a cloud right lifts governance locks (default: the topic's, or compliance)",
   )
   return withBootstrap(new Command('lock'))
     .description('lock each archived segment in the bucket until its retention ends')
     .argument('<name>')
     .requiredOption('--retention <duration>', 'how long the topic keeps a record, such as 10y')
-    .addOption(modes.choices(['compliance', 'governance']).default('compliance'))
+    .addOption(modes.choices(['compliance', 'governance']))
     .addOption(yesOption())
     .action(async (name: string, flags: LockFlags) => {
       const retentionMs = retentionOf(flags.retention)
@@ -64,10 +64,14 @@ export function lockCommand(io: Io): Command {
           )
         }
         const own: Settings = [
-          [MODE, flags.mode],
+          [MODE, flags.mode ?? (/governance/i.test(valueOf(MODE)) ? 'governance' : 'compliance')],
           [RETENTION, String(retentionMs)],
         ]
-        const set = [...LOCKED_SETTINGS, ...own]
+        // A local retention that follows the total one would now keep all years on the disk.
+        const local = [RETENTION, 'retention.bytes']
+          .filter((key) => Number(valueOf(`local.${key}`)) === -2 && Number(valueOf(key)) >= 0)
+          .map((key) => [`local.${key}`, valueOf(key)] as const)
+        const set = [...LOCKED_SETTINGS, ...own, ...local]
         await askForLock(client, io, flags, { name, set })
         await alterSettings(client, 'topic', name, { set, unset: [] })
       })

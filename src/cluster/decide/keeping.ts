@@ -24,8 +24,8 @@ export const LOCKED_SETTINGS: readonly (readonly [string, string])[] = [
   ['retention.bytes', '-1'],
 ]
 
-/** Azure allows 400 years. A longer retention is more likely a slip than a plan. */
-const RETENTION_MS_MAX = 100 * 365.25 * 86_400_000
+/** Google allows locks of 100 years, and that of a descriptor is two months longer. */
+const RETENTION_MS_MAX = 99 * 366 * 86_400_000
 
 const UNLOCK = `${LOCK_MODE}=none lifts this rule, but not the locks in the bucket`
 
@@ -53,7 +53,7 @@ function lockFault(policy: ControllerPolicy, next: ConfigMap, before?: ConfigMap
   const hasOwn = LOCKED_SETTINGS.every(([name, value]) => textOf(next, name) === value)
   if (!hasOwn || !(retentionMs > 0 && retentionMs <= RETENTION_MS_MAX)) {
     const needed = LOCKED_SETTINGS.map((setting) => setting.join('=')).join(', ')
-    return `A locked topic needs its own ${needed}, and a ${RETENTION} of at most 100 years.`
+    return `A locked topic needs its own ${needed}, and a ${RETENTION} of at most 99 years.`
   }
   if (policy.replication(next).isArchiving !== true)
     return 'A locked topic needs remote.log.copy.disable=false.'

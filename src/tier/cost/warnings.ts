@@ -90,6 +90,7 @@ export function lockCostText(topic: Archived, stores: readonly BilledStore[]): s
   const cost = stores.reduce((sum, store) => sum + lifetimeCost(new Life(load, store, Infinity)), 0)
   const names = stores.map(({ prices }) => prices.id).join(' and ')
   const price = `${dollars(cost)} at the list prices of ${names}`
-  const stay = `each terabyte, archived now or later, stays for ${days(load.retentionMs)}`
+  const mode = topic.lockMode === undefined ? '' : ` in ${topic.lockMode} mode`
+  const stay = `each terabyte, archived now or later${mode}, stays for ${days(load.retentionMs)}`
   return stores.length > 0 ? `${stay} and costs ${price}` : stay
 }
