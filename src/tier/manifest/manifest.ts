@@ -45,7 +45,7 @@ export interface Manifest extends ArchiveIdentity {
   readonly nonce: string
   /** Increases with every write. */
   readonly sequence: number
-  /** The log start offset. Segments entirely below it are no longer referenced. */
+  /** The log start offset. Only the first page can still list segments entirely below it. */
   readonly logStart: Offset
   /** Older segments, ascending. */
   readonly pages: readonly PageRef[]
@@ -64,6 +64,10 @@ export const archiveBase = (manifest: Manifest): Offset =>
 /** The exclusive end offset of the archive, or the log start if it is empty. */
 export const archiveEnd = (manifest: Manifest): Offset =>
   manifest.entries.at(-1)?.end ?? manifest.pages.at(-1)?.end ?? manifest.logStart
+
+/** Identifies the object of a page or a segment, in any store. */
+export const partId = (part: PageRef | SegmentEntry): string =>
+  'hash' in part ? part.hash : part.nonce
 
 /** Totals over all segments of a manifest. */
 export interface ArchiveSize {

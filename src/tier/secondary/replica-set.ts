@@ -15,6 +15,7 @@
 // could not see.
 import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
+import { lazy } from '../../flow/lazy.ts'
 import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { archiveEnd, type Manifest } from '../manifest/manifest.ts'
 import type { LoadPage } from '../read/locate.ts'
@@ -27,6 +28,8 @@ import { findPrimary } from './find-primary.ts'
 import { Secondary } from './secondary.ts'
 import { RepairQueue } from './repair.ts'
 import { Sweep } from './sweep.ts'
+
+const earlier = lazy(() => import('../rewind/earlier-life.ts'))
 
 /** The archive in one store. `secondary` or `sweep` is set while the store has that role. */
 interface Member {
@@ -131,6 +134,7 @@ export class ArchiveReplicaSet {
       // A store that is listed again finishes emptying first, then starts with fresh state.
       if (this.#members.get(name)?.sweep?.isEmpty === true) this.#members.delete(name)
       const member = this.#memberByName(name)
+      if (member.sweep?.hasBegun === false) member.sweep = null
       if (member === this.#primary || member.sweep !== null) continue
       member.secondary ??= new Secondary(
         {
@@ -138,6 +142,7 @@ export class ArchiveReplicaSet {
           local: this.#local,
           primary: () => this.primary,
           isSecondary: (secondary) => this.#isResolved && member.secondary === secondary,
+          saveEarlier: () => this.#saveEarlier(member),
           replicas: () => this.active(),
           loadPage: this.loadPage,
         },
@@ -161,16 +166,27 @@ export class ArchiveReplicaSet {
     const sweeps: Sweep[] = []
     for (const { name } of this.#context.stores) {
       const member = this.#members.get(name)
-      // A sweep that has started runs to its end, even if its store is listed again.
+      const isWanted = maySweep && !listed.includes(name)
+      if (!isWanted && member?.sweep?.hasBegun === false) member.sweep = null
+      // A sweep that has begun runs to its end, even if its store is listed again.
       if (member?.sweep?.isEmpty === false) sweeps.push(member.sweep)
-      if (!maySweep || listed.includes(name)) continue
+      if (!isWanted) continue
       const unused = this.#memberByName(name)
       if (unused.sweep !== null) continue
       unused.secondary = null
-      unused.sweep = new Sweep(this.#context, unused.replica, () => this.primary)
+      unused.sweep = new Sweep(this.#context, unused.replica, {
+        primary: () => this.primary,
+        isWanted: (sweep) => this.sweeps().includes(sweep),
+        isLocked: () => this.#log.settings.lockMode !== undefined,
+        saveEarlier: () => this.#saveEarlier(unused),
+      })
       sweeps.push(unused.sweep)
     }
     return sweeps
+  }
+
+  async #saveEarlier({ replica }: Member): Promise<void> {
+    await (await earlier()).saveEarlierLife(this.#context, replica, this.primary)
   }
 
   /**

@@ -17,7 +17,7 @@ import { forEachConcurrent } from '../../flow/for-each.ts'
 import { cleanedToOf, withOwnMarks } from '../compacted/rules.ts'
 import { pageKey } from '../keys.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
-import { archiveBase, archiveEnd, type Manifest } from '../manifest/manifest.ts'
+import { archiveBase, archiveEnd, partId, type Manifest } from '../manifest/manifest.ts'
 import { pageHash, type PageRef } from '../manifest/page.ts'
 import { offlineError, withOffline, type OfflineRange } from '../offline.ts'
 import { openPage, unlessDamaged } from '../read/page-cache.ts'
@@ -52,6 +52,8 @@ export interface SecondaryDeps {
   primary(): ArchiveReplica
   /** Whether the store still has this role. A move or a sweep ends it, also during a step. */
   isSecondary?(secondary: Secondary): boolean
+  /** Saves the records of an earlier life that only this store has. */
+  saveEarlier?(): Promise<void>
   /** All replicas of the partition, as sources for repair. */
   replicas(): readonly ArchiveReplica[]
   /** Loads pages of the primary's manifest from any store that has them. */
@@ -107,6 +109,15 @@ export class Secondary implements ScrubbedArchive {
   /** Whether the copy matches the primary's last known manifest. */
   get isCurrent(): boolean {
     return this.#deps.primary().archive.manifest?.nonce === this.#copiedNonce
+  }
+
+  /** The first offset of the primary's objects that the copy lacks. A merge can lower it. */
+  get copiedEnd(): number {
+    if (this.isCurrent) return Infinity
+    const [from, copy] = [this.#deps.primary().archive.manifest, this.replica.archive.manifest]
+    if (from === null || copy === null) return 0
+    const ids = new Set([...copy.pages, ...copy.entries].map(partId))
+    return [...from.pages, ...from.entries].find((part) => !ids.has(partId(part)))?.base ?? Infinity
   }
 
   /** Whether `step` has something to do. */
@@ -192,6 +203,7 @@ export class Secondary implements ScrubbedArchive {
     const before = await archive.load()
     if (isConflictingPrimary(before, from)) throw this.#conflictError()
     this.#checkRollback(from, before)
+    if (before.sequence > 0 && before.generation < from.generation) await this.#deps.saveEarlier?.()
     let copied = NOTHING
     await runAllInOrder([
       async () => {
