@@ -44,6 +44,8 @@ export class ArchiveReplica implements ScrubbedArchive {
   readonly repaired = new Set<number>()
   /** The keys of the same objects, until an audit has told the scrubber. */
   readonly repairedKeys = new Set<string>()
+  /** Set by the keeper. An audit calls it with the store's time of each segment. */
+  onListed?: (manifest: Manifest, base: Offset, modifiedMs: number) => void
   readonly #context: ReplicaContext
   readonly #orphans: OrphanCollector
   /** The monotonic time of the last listing of past archives. */
@@ -104,8 +106,10 @@ export class ArchiveReplica implements ScrubbedArchive {
     const { crypto } = this.#context
     const manifest = await this.archive.refresh()
     const repaired = new Set(this.repairedKeys)
-    const segment: OnSegment = (entry, info) =>
-      onSegment(entry, info, repaired.size > 0 && repaired.has(entryKey(manifest, entry)))
+    const segment: OnSegment = (entry, info) => {
+      if (info !== null) this.onListed?.(manifest, entry.base, info.modifiedMs)
+      return onSegment(entry, info, repaired.size > 0 && repaired.has(entryKey(manifest, entry)))
+    }
     const findings = auditPartition({ crypto, store }, manifest, { depth: 'names', segment })
     let hasMissing = false
     for await (const finding of findings) {

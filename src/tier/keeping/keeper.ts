@@ -13,7 +13,7 @@ import type { KeepAction, Keeping } from '../../ports/keeping.ts'
 import type { ArchiveReplica } from '../archive-replica.ts'
 import { runAllInOrder } from '../failure-backoff.ts'
 import type { Manifest } from '../manifest/manifest.ts'
-import type { ReplicaContext } from '../tier-context.ts'
+import type { TierContext } from '../tier-context.ts'
 import { settledEnd } from '../upload/merger.ts'
 import { OBJECTS_PER_STEP, Pass, type Scope } from './pass.ts'
 import { loadProgress, saveProgress, type SavedPass } from './progress.ts'
@@ -33,7 +33,10 @@ const INFREQUENT_AGE_MS = 30 * DAY_MS
 export interface Archived {
   readonly settings: LogSettings
   readonly manifest: Manifest
-  /** The end of the offsets that all stores of the topic have, and the time index too. */
+  readonly logStart: number
+  /** No merge takes the segments below it. */
+  readonly offlineEnd: number
+  /** The end of the segments that all stores of the topic have, and the time index too. */
   readonly copiedEnd: number
 }
 
@@ -48,7 +51,7 @@ type Work = Job | Error | null
 
 /** Keeps one archive replica. Steps must not overlap. */
 export class Keeper {
-  readonly #context: ReplicaContext
+  readonly #context: TierContext
   readonly #replica: ArchiveReplica
   /** By name. */
   #passes = new Map<string, Pass>()
@@ -60,16 +63,17 @@ export class Keeper {
   /** One of the segments that wait for a lifecycle rule. */
   #marked: { readonly key: string; readonly dueMs: number } | null = null
 
-  constructor(context: ReplicaContext, replica: ArchiveReplica) {
+  constructor(context: TierContext, replica: ArchiveReplica) {
     this.#context = context
     this.#replica = replica
   }
 
   /** Whether `step` may have work. It is cheap enough for every poll. */
-  isDue({ settings, manifest, copiedEnd }: Archived): boolean {
+  isDue({ settings, manifest, copiedEnd, offlineEnd }: Archived): boolean {
     const rest = this.#rest
     if (rest?.settings !== settings || rest.manifest !== manifest) return true
     if (rest.copiedEnd !== copiedEnd || this.#replica.repaired.size > 0) return true
+    if (rest.offlineEnd !== offlineEnd) return true
     return this.#context.clock.wallMs() >= rest.untilMs
   }
 
@@ -82,6 +86,7 @@ export class Keeper {
     this.#passes = new Map(jobs.map((job) => [job.name, this.#passOf(job)]))
     if (jobs.length > 0) this.#saved = []
     this.#redoRepaired(archived.manifest)
+    this.#watchListings(lock)
     // Moves wait while the locks advance, or each object would be inspected once more.
     let isLocking = false
     await runAllInOrder([
@@ -100,15 +105,19 @@ export class Keeper {
     this.#rest = { ...archived, untilMs: Math.min(...dues, this.#marked?.dueMs ?? Infinity) }
   }
 
-  #lockJob({ settings, manifest }: Archived): Work {
-    const { lockMode, retentionMs } = settings
+  #lockJob({ settings, manifest, logStart }: Archived): Work {
+    const { lockMode, retentionMs, stores } = settings
     if (lockMode === undefined) return null
     if (this.#replica.store.keep === undefined)
       return this.#refusal('the store has no locks; use a bucket of S3, Azure or Google')
-    return this.#jobOf(locking(lockMode, retentionMs), { manifest, end: Infinity })
+    // The user has agreed to locks in these stores, and only they get the topic's descriptor.
+    const { name } = this.#replica.tierStore
+    if (!(stores.length > 0 ? stores : [this.#context.stores[0]?.name]).includes(name))
+      return this.#refusal(`tier.stores does not name ${name}; add it, unless the topic is moving`)
+    return this.#jobOf(locking(lockMode, retentionMs), { manifest, logStart, end: Infinity })
   }
 
-  #coldJob({ settings, manifest, copiedEnd }: Archived): Work {
+  #coldJob({ settings, manifest, logStart, copiedEnd, offlineEnd }: Archived): Work {
     const { store, tierStore } = this.#replica
     const { cold } = settings
     const { name } = tierStore
@@ -121,8 +130,8 @@ export class Keeper {
       return this.#refusal(`a compacted topic cannot use the offline class ${target.name}`)
     const last = manifest.entries.at(-1) ?? manifest.pages.at(-1)
     const onlineFrom = target.isOffline ? (last?.base ?? 0) : Infinity
-    const end = Math.min(copiedEnd, settledEnd(manifest, settings), onlineFrom)
-    return this.#jobOf(cooling(target, cold.afterMs), { manifest, end })
+    const end = Math.min(copiedEnd, settledEnd(manifest, settings, offlineEnd), onlineFrom)
+    return this.#jobOf(cooling(target, cold.afterMs), { manifest, logStart, end })
   }
 
   #refusal(reason: string): Error {
@@ -142,7 +151,7 @@ export class Keeper {
     const running = this.#passes.get(name)
     if (running !== undefined && isFresh(running)) return running
     const saved = this.#saved?.find((one) => one.name === name && isFresh(one))
-    return new Pass(saved?.sinceMs ?? nowMs, new Map(saved?.marks))
+    return new Pass(saved?.sinceMs ?? nowMs, new Map(saved?.marks), new Map(saved?.begunMs))
   }
 
   /** A repair writes a new object, which has neither the class nor the lock of the old one. */
@@ -151,6 +160,14 @@ export class Keeper {
     for (const at of repaired) for (const pass of this.#passes.values()) pass.redo(manifest, at)
     if (repaired.size > 0) this.#unsaved = Infinity
     repaired.clear()
+  }
+
+  /** Only an audit's listing shows the segments that a user or an earlier leader has put back. */
+  #watchListings(lock: Work): void {
+    const pass = lock === null || lock instanceof Error ? null : this.#passOf(lock)
+    this.#replica.onListed = (manifest, base, modifiedMs) => {
+      if (pass?.redo(manifest, base, modifiedMs) === true) this.#rest = null
+    }
   }
 
   /**
@@ -213,8 +230,8 @@ export class Keeper {
 
   async #save(): Promise<void> {
     if (this.#unsaved < OBJECTS_PER_STEP) return
-    const passes = [...this.#passes].flatMap(([name, { sinceMs, marks }]) =>
-      marks === null ? [] : { name, sinceMs, marks: [...marks] },
+    const passes = [...this.#passes].flatMap(([name, { sinceMs, marks, begunMs }]) =>
+      marks === null ? [] : { name, sinceMs, marks: [...marks], begunMs: [...begunMs] },
     )
     await saveProgress(this.#context.crypto, this.#replica, passes)
     this.#unsaved = 0

@@ -5,10 +5,11 @@
 // An object that fails is tried again in each step. The newest segments always come first, so no
 // number of old failures keeps them from their locks.
 import { asError } from '../../base/errors.ts'
+import { offset } from '../../base/units.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { pageKey } from '../keys.ts'
-import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
-import type { Manifest } from '../manifest/manifest.ts'
+import { entryKey, floorEntry, type SegmentEntry } from '../manifest/entry.ts'
+import { partId, type Manifest } from '../manifest/manifest.ts'
 import type { PageRef } from '../manifest/page.ts'
 import type { LoadPage } from '../read/locate.ts'
 import type { Duty, Kept } from './rules.ts'
@@ -23,10 +24,11 @@ const CONCURRENCY = 4
  */
 export type Marks = Map<string, number | null>
 
-/** A duty, and the part of an archive that it may work on: the offsets below `end`. */
+/** A duty, and the part of an archive that it may work on: the offsets `[logStart, end)`. */
 export interface Scope {
   readonly duty: Duty
   readonly manifest: Manifest
+  readonly logStart: number
   readonly end: number
 }
 
@@ -44,7 +46,7 @@ function unitsOf({ pages, entries }: Manifest): Unit[] {
   const units = [...pages, ...entries].map((part) => {
     const beforeMs = reachedMs
     reachedMs = Math.max(reachedMs, part.maxTimestamp)
-    return { id: 'hash' in part ? part.hash : part.nonce, part, beforeMs }
+    return { id: partId(part), part, beforeMs }
   })
   return units.reverse()
 }
@@ -53,13 +55,16 @@ function unitsOf({ pages, entries }: Manifest): Unit[] {
 export class Pass {
   /** The wall time of its start. */
   readonly sinceMs: number
+  /** The wall time at which it began each unit. */
+  readonly begunMs: Map<string, number>
   readonly #marks: Marks
   /** The objects of pages that have failed. Their marks have passed them. */
   readonly #failed: Kept[] = []
   /** The pages with further failures. They start again once `#failed` is empty. */
   readonly #flawed = new Set<string>()
 
-  constructor(sinceMs: number, marks: Marks) {
+  constructor(sinceMs: number, marks: Marks, begunMs: Map<string, number> = new Map()) {
+    this.begunMs = begunMs
     this.sinceMs = sinceMs
     this.#marks = marks
   }
@@ -69,10 +74,11 @@ export class Pass {
     return this.#failed.length > 0 ? null : this.#marks
   }
 
-  /** Works on the unit with offset `at` again. */
-  redo(manifest: Manifest, at: number): void {
-    for (const { id, part } of unitsOf(manifest))
-      if (part.base <= at && at < part.end) this.#marks.delete(id)
+  /** Works on the unit with offset `at` again, and returns true, if it began before a write. */
+  redo({ pages, entries }: Manifest, at: number, writtenMs: number = Infinity): boolean {
+    const part = entries[floorEntry(entries, offset(at))] ?? pages[floorEntry(pages, offset(at))]
+    if (part === undefined || writtenMs <= (this.begunMs.get(partId(part)) ?? 0)) return false
+    return this.#marks.delete(partId(part))
   }
 
   /** The wall time from which `step` has work. */
@@ -90,22 +96,23 @@ export class Pass {
 
   /** Works on some due objects, and returns their number. Throws the first failure afterwards. */
   async step(
-    { duty, manifest, end }: Scope,
+    scope: Scope,
     ports: { nowMs: number; loadPage: LoadPage; keep(object: Kept): Promise<void> },
   ): Promise<number> {
+    const { duty, manifest, end } = scope
     const units = unitsOf(manifest)
     const ids = new Set(units.map(({ id }) => id))
     for (const id of this.#marks.keys()) if (!ids.has(id)) this.#marks.delete(id)
+    for (const id of this.begunMs.keys()) if (!ids.has(id)) this.begunMs.delete(id)
     const due = units.filter(
       (unit) => unit.part.end <= end && this.#dueMsOf(unit, duty) <= ports.nowMs,
     )
     const errors: Error[] = []
-    const take = async (unit: Unit): Promise<Kept[]> =>
-      this.#take(
-        unit.id,
-        await objectsOf(manifest, unit, ports.loadPage),
-        ports.nowMs - duty.afterMs,
-      )
+    const take = async (unit: Unit): Promise<Kept[]> => {
+      const objects = await objectsOf(scope, unit, ports.loadPage)
+      if (!this.#marks.has(unit.id)) this.begunMs.set(unit.id, Math.floor(ports.nowMs))
+      return this.#take(unit.id, objects, ports.nowMs - duty.afterMs)
+    }
     const attempt = (object: Kept, onFailure: () => unknown): Promise<void> =>
       ports.keep(object).catch((error: unknown) => {
         onFailure()
@@ -151,16 +158,23 @@ export class Pass {
   }
 }
 
-async function objectsOf(manifest: Manifest, unit: Unit, loadPage: LoadPage): Promise<Kept[]> {
+/** Leaves out deleted segments that are still listed. A lock would keep them for years. */
+async function objectsOf(
+  { manifest, logStart }: Scope,
+  unit: Unit,
+  loadPage: LoadPage,
+): Promise<Kept[]> {
   const { part } = unit
+  if (part.end <= logStart) return []
   let reachedMs = unit.beforeMs
-  const segments = ('hash' in part ? (await loadPage(part)).entries() : [part]).map(
-    (entry): Kept => {
+  const entries = 'hash' in part ? (await loadPage(part)).entries() : [part]
+  const segments = entries
+    .filter(({ end }) => end > logStart)
+    .map((entry): Kept => {
       const { objectBytes: segmentBytes, maxTimestamp: newestMs } = entry
       reachedMs = Math.max(reachedMs, newestMs)
       return { key: entryKey(manifest, entry), segmentBytes, newestMs, reachedMs }
-    },
-  )
+    })
   if (!('hash' in part)) return segments
   const key = pageKey(manifest, part)
   return [...segments, { key, segmentBytes: null, newestMs: part.maxTimestamp, reachedMs }]

@@ -13,6 +13,7 @@ export interface SavedPass {
   readonly name: string
   readonly sinceMs: number
   readonly marks: readonly (readonly [string, number | null])[]
+  readonly begunMs?: readonly (readonly [string, number])[]
 }
 
 interface Place {

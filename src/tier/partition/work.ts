@@ -163,11 +163,12 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     const state = this.#state
     if (manifest === null || manifest.generation !== state.manifest?.generation) return null
     if (manifest.sequence === 0 || !state.isWritable || !tierStore.claimed) return null
-    const ends = state.replicas.active().map((one) => one.archive.manifest)
-    const copiedEnd = Math.min(...ends.map((one) => (one === null ? 0 : archiveEnd(one))))
+    const ends = state.replicas.secondaries().map((one) => one.copiedEnd)
     // The index's pass reads no cold segment, so a move waits until the row is in the store.
     const indexedEnd = state.indexer?.storedEnd(state.manifest) ?? Infinity
-    return { settings: state.log.settings, manifest, copiedEnd: Math.min(copiedEnd, indexedEnd) }
+    const copiedEnd = Math.min(archiveEnd(state.manifest), indexedEnd, ...ends)
+    const { settings, logStart } = state.log
+    return { settings, manifest, logStart, copiedEnd, offlineEnd: state.uploader.offlineEnd }
   }
 
   async #copy(secondary: Secondary): Promise<Uploaded> {
@@ -293,6 +294,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     const { manifest } = this.#state
     const oldest = manifest?.pages[0] ?? manifest?.entries[0]
     if (manifest === null || oldest === undefined) return false
+    if (this.#state.primary.garbage.isPageDue(manifest)) return true
     return oldest.end <= this.#state.log.logStart || manifest.logStart < this.#state.log.logStart
   }
 
@@ -368,6 +370,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
     await runAllInOrder([
       () => this.#state.replicas.repair.run(replicas),
       () => garbage.trim(archive, this.#state.log.logStart),
+      () => garbage.trimPage(archive),
       () => this.#save(),
       () => garbage.collect(archive),
     ])

@@ -9,6 +9,7 @@ import { deleteKeys, nullIfLocked } from '../bucket/bulk-operations.ts'
 import { pageKey, type ArchiveIdentity } from '../keys.ts'
 import { trimmed, type Trimmed } from '../manifest/change.ts'
 import { entryKey, type SegmentEntry } from '../manifest/entry.ts'
+import type { Manifest } from '../manifest/manifest.ts'
 import type { PageRef } from '../manifest/page.ts'
 import { isReferenced, type LoadPage } from '../read/locate.ts'
 import { unlessDamaged, type PageCache } from '../read/page-cache.ts'
@@ -23,6 +24,8 @@ export interface GarbageDeps {
 
 /** Maximum queue length. Excess objects are left to the scrubber. */
 const KEYS_MAX = 100_000
+/** The least time between two rewrites of the oldest page. Each is indexed and kept again. */
+const PAGE_REST_MS = 86_400_000
 
 /** The objects of one partition that await deletion. */
 export class GarbageQueue {
@@ -31,6 +34,9 @@ export class GarbageQueue {
   readonly #graceMs: number
   #queue: { readonly keys: readonly string[]; readonly dueMs: number }[] = []
   #count = 0
+  /** The log start for which the oldest page was examined, and the wall time of its rewrite. */
+  #pagedStart = 0
+  #pagedMs = -Infinity
   /** Whether this leader has deleted garbage, as its predecessor has probably done. */
   hasCollected = false
 
@@ -76,6 +82,36 @@ export class GarbageQueue {
     })
     // If an upload or merge changed the manifest concurrently, the next call trims it.
     if (isSame) this.add(keys)
+  }
+
+  /** Whether `trimPage` has work. */
+  isPageDue({ pages: [ref], logStart, isCopy }: Manifest): boolean {
+    if (isCopy || ref === undefined || logStart <= ref.base || logStart >= ref.end) return false
+    const restedMs = Math.abs(this.#deps.clock.wallMs() - this.#pagedMs)
+    return logStart !== this.#pagedStart && restedMs >= PAGE_REST_MS
+  }
+
+  /** Frees the deleted segments of the oldest page, whose other segments may stay for years. */
+  async trimPage(archive: PartitionArchive): Promise<void> {
+    const manifest = await archive.load()
+    const [ref] = manifest.pages
+    if (ref === undefined || !this.isPageDue(manifest)) return
+    // The scrubber reports a damaged page. It is tried again after the rest.
+    const entries = (await unlessDamaged(this.#loadPage(ref), null))?.entries() ?? []
+    const count = entries.findIndex(({ end }) => end > manifest.logStart)
+    if (count === 0) {
+      this.#pagedStart = manifest.logStart
+      return
+    }
+    if (count > 0) {
+      const page = await archive.putPage(entries.slice(count))
+      const { pages } = await archive.change((head) =>
+        head.nonce === manifest.nonce ? { ...head, pages: head.pages.with(0, page) } : null,
+      )
+      if (pages[0]?.hash !== page.hash) return this.add([pageKey(manifest, page)])
+      this.add([...entries.slice(0, count).map(this.#entryKey), pageKey(manifest, ref)])
+    }
+    this.#pagedMs = this.#deps.clock.wallMs()
   }
 
   /** Queues the objects that another manifest update trimmed. */

@@ -60,10 +60,15 @@ const limitOf = (retention: number, segment: number): number =>
 export const isMerged = (settings: LogSettings): boolean =>
   settings.compaction === null && settings.archive !== null && settings.lockMode === undefined
 
-/** The end of the segments that no merge will take. */
-export function settledEnd({ entries, compacted }: Manifest, settings: LogSettings): number {
+/** The end of the segments that no merge will take. It takes none below `offlineEnd`. */
+export function settledEnd(
+  { entries, compacted }: Manifest,
+  settings: LogSettings,
+  offlineEnd: number,
+): number {
   if (!isMerged(settings)) return Infinity
-  return entries[openRun(entries, settings, compacted?.end).from]?.base ?? Infinity
+  const { from } = openRun(entries, settings, Math.max(compacted?.end ?? 0, offlineEnd))
+  return entries[from]?.base ?? Infinity
 }
 
 /**

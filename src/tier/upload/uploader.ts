@@ -71,7 +71,7 @@ export class Uploader {
   #planned: Manifest | null = null
   #mergePlan: MergePlan | null = null
   /** Merges leave out the segments below this offset, because one of them is offline. */
-  #offlineEnd = 0
+  offlineEnd = 0
 
   constructor(deps: UploaderDeps, log: PartitionLog, archive: PartitionArchive) {
     this.#deps = deps
@@ -279,7 +279,7 @@ export class Uploader {
   }
 
   #planMerge({ entries, compacted }: Manifest): MergePlan | null {
-    return planMerge(entries, this.#log.settings, Math.max(compacted?.end ?? 0, this.#offlineEnd))
+    return planMerge(entries, this.#log.settings, Math.max(compacted?.end ?? 0, this.offlineEnd))
   }
 
   /**
@@ -298,7 +298,7 @@ export class Uploader {
     const memory = { sending, ...(reading && { reading }) }
     const built = await mergeSegments(crypto, places, memory).catch((error: unknown) => {
       if (!isOffline(error)) throw error
-      this.#offlineEnd = must(merged[0], 'A first segment').end
+      this.offlineEnd = must(merged[0], 'A first segment').end
       return null
     })
     if (built === null) return []

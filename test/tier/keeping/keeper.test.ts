@@ -8,6 +8,7 @@ import type { Keeping } from '../../../src/ports/keeping.ts'
 import { OBJECTS_PER_STEP, Pass } from '../../../src/tier/keeping/pass.ts'
 import { locking, type Kept } from '../../../src/tier/keeping/rules.ts'
 import { kindOf } from '../../../src/tier/kinds.ts'
+import { withSpilled } from '../../../src/tier/manifest/change.ts'
 import type { Manifest } from '../../../src/tier/manifest/manifest.ts'
 import type { SimBucket, SimBucketOptions } from '../../sim/object-store.ts'
 import { endBeds, TierFixture } from '../fixture.ts'
@@ -117,6 +118,56 @@ describe('locks', () => {
     expect(locks(bed.bucket())).toEqual([startMs + YEAR_MS])
   })
 
+  it('cover a segment that a user has put back, after the next audit', async () => {
+    const { bed, startMs } = await open(LOCKED, { isVersioned: true })
+    await add(bed, Array<number>(OBJECTS_PER_STEP).fill(startMs), 10)
+    while ((await bed.step()).segments > 0);
+    await bed.quiesce()
+    const bucket = bed.bucket()
+    const key = must(keysOf(bucket, 'segment')[0], 'A segment')
+    await bed.run(bucket.connect().put(key, must(bucket.peek(key), 'Its bytes')))
+    const before = bucket.requests.keep
+    await bed.reopen(1)
+    for (let i = 0; i < 3; i++) {
+      await bed.quiesce()
+      expect((await bed.run(bed.tier.audit(() => null).next())).done).toBe(true)
+    }
+    expect(locks(bucket)).not.toContain(undefined)
+    expect(bucket.requests.keep - before).toBe(1)
+  })
+
+  it('spare a store that the settings do not name, which has no descriptor', async () => {
+    const { bed, startMs } = await open({ stores: ['far'] }, {}, ['main', 'far'])
+    await add(bed, [startMs], 100)
+    await bed.quiesce()
+    bed.configure(LOCKED)
+    expect(String((await bed.round()).get('far'))).toContain('tier.stores does not name far')
+    expect(locks(bed.bucket('far'))).toEqual([undefined])
+  })
+
+  it('spare the deleted segments of a page, which leave the bucket within a day', async () => {
+    const settings = { ...UNMERGED, stores: ['main', 'far'] }
+    const { bed, startMs } = await open(settings, {}, settings.stores)
+    await add(bed, [startMs, startMs + 1000, startMs + 2000, startMs + 3000], 100)
+    await bed.quiesce()
+    const { archive, log } = bed.tier
+    const page = await bed.run(archive.putPage(archive.manifest?.entries.slice(0, 3) ?? []))
+    await bed.run(archive.change((head) => withSpilled(head, 3, page)))
+    const expectLocks = async (...wanted: boolean[]): Promise<void> => {
+      await bed.quiesce()
+      for (const bucket of bed.buckets.values()) expect(locks(bucket).map(Boolean)).toEqual(wanted)
+    }
+    await bed.run(log.advanceLogStart(offset(1)))
+    await expectLocks(false, false, false)
+    expect(keysOf(bed.bucket(), 'page')).toHaveLength(1)
+    await bed.run(log.advanceLogStart(offset(2)))
+    bed.configure({ ...settings, ...LOCKED })
+    await expectLocks(false, true, true)
+    bed.harness.clock.jumpWall(DAY_MS)
+    await expectLocks(true, true)
+    expect(await bed.readAll(2)).toEqual(bed.appended(2, 4))
+  })
+
   it('report an object that fails, and go on with the others', async () => {
     const { bed, startMs } = await open({})
     await add(bed, [startMs, startMs + 1000], 100)
@@ -186,6 +237,7 @@ it('Pass.step() goes on past two pages of failures, and returns to all of them',
   const entryAt = (base: number) => {
     return {
       base,
+      end: base + 1,
       objectBase: base,
       epoch: 0,
       nonce: '',
@@ -205,7 +257,7 @@ it('Pass.step() goes on past two pages of failures, and returns to all of them',
   }
   const done = new Set<string>()
   const pass = new Pass(nowMs, new Map())
-  const scope = { duty: locking('compliance', YEAR_MS), manifest, end: Infinity }
+  const scope = { duty: locking('compliance', YEAR_MS), manifest, logStart: 0, end: Infinity }
   for (const failsFromMs of [nowMs + size, Infinity]) {
     const keep = ({ key, newestMs }: Kept): Promise<void> =>
       Promise.resolve().then(() => (newestMs >= failsFromMs ? refuse() : void done.add(key)))
@@ -239,6 +291,34 @@ describe('cold classes', () => {
     await bed.quiesce()
     expect(classes(bed.bucket())).toEqual(['GLACIER_IR'])
     expect(bed.bucket().requests.keep).toBe(1)
+  })
+
+  it('do not wait for a merge of offline segments', async () => {
+    const { bed, startMs } = await open({ ...cold('offline'), ...UNMERGED })
+    const times = Array.from({ length: 9 }, (_, at) => startMs - YEAR_MS + at * 1000)
+    await add(bed, times)
+    await bed.quiesce()
+    bed.configure({ ...cold('offline'), ...UNMERGED, segmentMs: DAY_MS })
+    await add(bed, [startMs - 40 * DAY_MS, startMs])
+    await bed.quiesce()
+    expect(classes(bed.bucket()).indexOf('STANDARD')).toBe(10)
+  })
+
+  it('wait until every store has a merged segment, and not only its offsets', async () => {
+    const settings = { ...UNMERGED, segmentBytes: 8 * MiB, stores: ['main', 'far'] }
+    const { bed, startMs } = await open(settings, {}, settings.stores)
+    const times = Array.from({ length: 8 }, (_, at) => startMs - YEAR_MS + at * 1000)
+    await add(bed, times, 20 * KiB)
+    await bed.quiesce()
+    const { nowMs } = bed.harness.scheduler
+    bed.bucket('far').faults.window('outage', nowMs, nowMs + 60_000)
+    bed.configure({ ...settings, ...cold('offline'), segmentMs: DAY_MS })
+    await add(bed, [startMs])
+    await failureOf(bed)
+    await bed.pass(60_000)
+    await bed.quiesce()
+    for (const bucket of bed.buckets.values())
+      expect(classes(bucket)).toEqual(['DEEP_ARCHIVE', 'STANDARD'])
   })
 
   it('leave the last segment online', async () => {
