@@ -84,4 +84,6 @@ export interface TierContext extends SecondaryContext {
   readonly stores: readonly TierStore[]
   /** Whether the cluster has other brokers, which may have led the partitions before. */
   hasPeers(): boolean
+  /** Whether a topic takes `tier.stores` from the brokers. By default none does. */
+  readonly inheritsStores?: ((topicId: string) => boolean) | undefined
 }

@@ -64,6 +64,7 @@ export interface TierDeps {
   /** The rewinds of a partition. By default it has none. */
   rewindsOf?(partition: PartitionIdentity): readonly Rewind[]
   readonly barrier?: TierContext['barrier']
+  readonly inheritsStores?: TierContext['inheritsStores']
   /** Absent if no log has placeholders. */
   readonly remote?: () => RemoteSegments
   /** Whether producers are waiting. Background work is throttled while they are. */
@@ -189,6 +190,7 @@ export class Tier {
       generation: () => deps.generation(),
       hasPeers: () => deps.hasPeers?.() ?? false,
       barrier: deps.barrier,
+      inheritsStores: deps.inheritsStores,
       copied: secondaryMetrics(telemetry),
       log: (level, event, fields) => telemetry.log(level, event, fields),
     }

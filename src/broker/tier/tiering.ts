@@ -155,6 +155,7 @@ export class Tiering {
         isBusy: () => busy(clock.monotonicMs()),
         generation: () => this.#claims.generation,
         hasPeers: () => hasPeers(member),
+        inheritsStores: (id) => member.image().topicById(id)?.configs.has('tier.stores') === false,
         rewindsOf: ({ topicId, index }) => rewindsOf(member.image(), topicId, index),
       },
       {

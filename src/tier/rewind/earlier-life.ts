@@ -43,7 +43,7 @@ export async function saveEarlierLife(
     })
     const about =
       `${replica.name} has records that the restore lacked. They are set aside there for ` +
-      `"stratalog tier export ${topic} --store URL"`
+      '"tier export"'
     return context.log('warn', 'restore warning', { about })
   }
 }

@@ -177,7 +177,9 @@ export class ArchiveReplicaSet {
       unused.sweep = new Sweep(this.#context, unused.replica, {
         primary: () => this.primary,
         isWanted: (sweep) => this.sweeps().includes(sweep),
-        isLocked: () => this.#log.settings.lockMode !== undefined,
+        isLocked: () =>
+          this.#log.settings.lockMode !== undefined &&
+          this.#context.inheritsStores?.(this.#owner.topicId) === true,
         saveEarlier: () => this.#saveEarlier(unused),
       })
       sweeps.push(unused.sweep)

@@ -2,8 +2,8 @@
 // so it never references a missing object. The other objects follow after a grace period for
 // current readers. The sweep ends when a listing is empty.
 //
-// It waits while the store has the topic's locks, or an object that the primary has lost. Until it
-// deletes the manifest, a hold or another list of stores calls it off.
+// It waits if only the brokers' default has dropped a store with the topic's locks, or if the
+// primary has lost an object. Until it deletes the manifest, a hold or a new list calls it off.
 import { auditPartition } from '../audit/audit-partition.ts'
 import { deletePrefix, hasObjects, nullIfLocked } from '../bucket/bulk-operations.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -20,7 +20,7 @@ export interface SweepDeps {
   primary(): ArchiveReplica
   /** Whether the sweep has not been called off. */
   isWanted(sweep: Sweep): boolean
-  /** Whether the topic is locked. */
+  /** Whether the topic is locked, and has no list of its own that the controller guards. */
   isLocked(): boolean
   /** Saves the records of an earlier life that only this store has. */
   saveEarlier(): Promise<void>
@@ -96,7 +96,6 @@ export class Sweep {
     }
     const refusal = (reason: string): Error =>
       new OperatingError('refused', `${prefix}: ${reason}; list it in tier.stores again`)
-    // The controller cannot refuse a change of the brokers' default.
     if (this.#deps.isLocked() && (await hasObjects(store, lockedPrefix(owner.topicId))))
       throw refusal('the topic is locked there')
     const primary = this.#deps.primary()

@@ -108,7 +108,7 @@ test.each(['far,main', 'main'])(
       await alter(cluster, 'mail', { 'tier.stores': stores })
       await cluster.until(() => !segmentsIn(far).includes(last))
       expect(await asideIn(cluster, far)).toEqual([2, 3])
-      expect(cluster.logged('tier export mail')).toHaveLength(1)
+      expect(cluster.logged('set aside there')).toHaveLength(1)
     }),
 )
 
