@@ -44,7 +44,8 @@ export async function saveEarlierLife(
     const about =
       `${replica.name} has records that the restore lacked. They are set aside there for ` +
       '"tier export"'
-    return context.log('warn', 'restore warning', { about })
+    context.log('warn', 'restore warning', { about })
+    return
   }
 }
 

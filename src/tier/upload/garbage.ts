@@ -108,7 +108,10 @@ export class GarbageQueue {
       const { pages } = await archive.change((head) =>
         head.nonce === manifest.nonce ? { ...head, pages: head.pages.with(0, page) } : null,
       )
-      if (pages[0]?.hash !== page.hash) return this.add([pageKey(manifest, page)])
+      if (pages[0]?.hash !== page.hash) {
+        this.add([pageKey(manifest, page)])
+        return
+      }
       this.add([...entries.slice(0, count).map(this.#entryKey), pageKey(manifest, ref)])
     }
     this.#pagedMs = this.#deps.clock.wallMs()
