@@ -15,9 +15,6 @@ import {
 import type { Field, Schema } from './schema.ts'
 import { verifyReplicasRequest, verifyReplicasResponse } from './verify.ts'
 
-/** A broker serves these APIs if ApiVersions lists this among its supported features. */
-export const STRATALOG_FEATURE = 'stratalog.version'
-
 const OWN_API_KEY_MIN = 1000
 
 /** Asks one broker for the state of its replicas. */

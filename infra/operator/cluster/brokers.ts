@@ -14,7 +14,7 @@ import {
 } from '../../../src/cluster/health/verdict.ts'
 import { holdersOf, type ClusterImage } from '../../../src/cluster/image.ts'
 import { LOCK_TOPIC } from '../../../src/cluster/topic-name.ts'
-import { STRATALOG_FEATURE } from '../../../src/wire/cluster-admin.ts'
+import { STRATALOG_FEATURE } from '../../../src/base/version.ts'
 import {
   updateFeaturesRequest,
   updateFeaturesResponse,

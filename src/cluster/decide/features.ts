@@ -3,7 +3,7 @@
 // format only from then on. A finalized level never decreases, because its formats may be on disk.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
-import { STRATALOG_FEATURE } from '../../wire/cluster-admin.ts'
+import { STRATALOG_FEATURE } from '../../base/version.ts'
 import type { Decision } from '../decision.ts'
 import { chunked } from '../decision.ts'
 import type { ClusterImage } from '../image.ts'

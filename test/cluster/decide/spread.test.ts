@@ -1,7 +1,7 @@
 // Tests which replicas the controller separates, and when. Brokers 1 and 4 share a rack.
 import { expect, test } from 'vitest'
 import { HEALING_LEVEL } from '../../../src/cluster/decide/features.ts'
-import { STRATALOG_FEATURE } from '../../../src/wire/cluster-admin.ts'
+import { STRATALOG_FEATURE } from '../../../src/base/version.ts'
 import { rig } from './fixture.ts'
 
 const LATER_MS = 300_000

@@ -1,7 +1,7 @@
 // Scenarios of clusters that may have five voters.
 import { deepStrictEqual, strictEqual } from 'node:assert'
 import { HEALING_LEVEL } from '../../../src/cluster/decide/features.ts'
-import { STRATALOG_FEATURE } from '../../../src/wire/cluster-admin.ts'
+import { STRATALOG_FEATURE } from '../../../src/base/version.ts'
 import { SimCluster } from '../cluster.ts'
 import { controllerOf, create, followerOf, memberOf } from '../../cluster/member/support.ts'
 import type { Scenarios } from './support.ts'
