@@ -57,10 +57,9 @@ export const OFFERED_FEATURES: readonly FeatureUpdate[] = [
 ]
 
 /** The features of this build. `stratalog.version` 1 replicates by epochs, and 2 adds security. */
-export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
+export const SUPPORTED_FEATURES: readonly FeatureRange[] = /* @__PURE__ */ [
   { name: STRATALOG_FEATURE, min: 1, max: HISTORY_LEVEL },
-  ...OFFERED_FEATURES.map(({ name, level }) => ({ name, min: 0, max: level })),
-]
+].concat(/* @__PURE__ */ OFFERED_FEATURES.map(({ name, level }) => ({ name, min: 0, max: level })))
 
 /**
  * Whether the cluster has finalized `level` of `stratalog.version`, so that every broker knows its
