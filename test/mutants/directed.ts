@@ -81,7 +81,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'drain-applies-new-time-limit': bug(
     'A 202 outlasts a change',
     'replication/leader',
-    ', afterMaxMs: Infinity',
+    'afterMaxMs: Infinity,',
   ),
   'drain-applies-new-codec': bug(
     'A 202 outlasts a codec',

@@ -153,6 +153,7 @@ const aclFilterNames = {
 }
 
 const callings: Readonly<Record<string, readonly Calling[]>> = {
+  TxnOffsetCommit: [{ names: { generationIdOrMemberEpoch: 'generationId' } }],
   Fetch: [
     { to: 12, draw: epochAndStart, names: { topic: 'topicId', topicId: 'unused' } },
     { draw: epochAndStart },

@@ -29,7 +29,7 @@ import type { Input } from '../../../src/wire/schema.ts'
 import { bytes } from '../../services/groups/classic/fixture.ts'
 import { Broker } from '../../services/groups/fakes.ts'
 import { api, versionsOf } from './calls.ts'
-import { handlerOf } from './support.ts'
+import { handlerOf, world } from './support.ts'
 
 const E = ErrorCode
 
@@ -69,14 +69,15 @@ const heartbeat = api(heartbeatRequest, heartbeatResponse, (request, context) =>
 const leave = api(leaveGroupRequest, leaveGroupResponse, (request, context) =>
   leaveGroupHandler(broker.coordinator)(request, context),
 )
+const { image } = world()
 const describeGroups = api(describeGroupsRequest, describeGroupsResponse, (request, context) =>
-  handlerOf(describeGroupsApi, { groups: broker.coordinator })(request, context),
+  handlerOf(describeGroupsApi, { groups: broker.coordinator, image })(request, context),
 )
 const list = api(listGroupsRequest, listGroupsResponse, (request, context) =>
-  handlerOf(listGroupsApi, { groups: broker.coordinator })(request, context),
+  handlerOf(listGroupsApi, { groups: broker.coordinator, image })(request, context),
 )
 const remove = api(deleteGroupsRequest, deleteGroupsResponse, (request, context) =>
-  handlerOf(deleteGroupsApi, { groups: broker.coordinator })(request, context),
+  handlerOf(deleteGroupsApi, { groups: broker.coordinator, image })(request, context),
 )
 
 describe('JoinGroup', () => {
