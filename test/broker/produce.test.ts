@@ -488,7 +488,8 @@ describe('a large request is appended in slices', () => {
     const records = batchOf(['a'])
     const topicData = [{ ...own, partitionData: Array(20_000).fill({ index: 0, records }) }]
     const large = client.call(Api.produce, 9, { acks: 1, timeoutMs: 30_000, topicData })
-    let [count, offset] = [0, 0]
+    let count = 0
+    let offset: number
     do offset = (await produce(other, own, records, { acks: 1 })).baseOffset
     while (offset === count++)
     expect(offset - count).toBeLessThan(10_000)

@@ -101,7 +101,7 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
         stop()
         return response
       }
-      const { readable, writable } = new TransformStream()
+      const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>()
       response.body.pipeTo(writable, { signal }).then(stop, stop)
       return new Response(readable, response)
     } catch (error) {
