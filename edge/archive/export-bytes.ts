@@ -6,6 +6,7 @@
 // checks every record that the time index does not rule out.
 import { concatBytes } from '../../src/base/bytes.ts'
 import { FormatError, OperatingError, asError } from '../../src/base/errors.ts'
+import { nextTurn } from '../../src/base/slices.ts'
 import { MiB } from '../../src/base/units.ts'
 import { withRetries } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
@@ -124,7 +125,7 @@ async function* scan(
       for (const part of parts) {
         for (const chunk of chunksOf(deps, part, { ...range, times }, format)) {
           yield typeof chunk === 'string' ? encoder.encode(chunk) : chunk
-          await new Promise<void>((resolve) => deps.clock.turn(resolve))
+          await nextTurn(deps.clock)
         }
       }
     }

@@ -5,6 +5,7 @@
 // step if other requests have used the thread. The upstream omits aborted records.
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../src/base/errors.ts'
+import { nextTurn } from '../../src/base/slices.ts'
 import { MiB } from '../../src/base/units.ts'
 import { sleep } from '../../src/flow/backoff.ts'
 import type { Call } from '../../src/ports/upstream.ts'
@@ -231,7 +232,7 @@ export class Scan {
     }
     this.#stepBytes = 0
     const turnMs = clock.monotonicMs()
-    await new Promise<void>((resolve) => clock.turn(resolve))
+    await nextTurn(clock)
     const isBusy = clock.monotonicMs() - turnMs > IDLE_TURN_MS
     if (isBusy) this.#owedMs += 2 * workMs
     if (this.#owedMs >= REST_MS.min) {

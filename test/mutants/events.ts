@@ -45,8 +45,8 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'recall-holds-the-thread': rare(
     'A leader lets other work run',
     RECALL,
-    'ports.clock.turn(resolve)',
-    'resolve()',
+    'nextTurn(ports.clock)',
+    'Promise.resolve()',
   ),
   'events-take-any-memory': rare(
     'A full memory',

@@ -2,6 +2,7 @@
 // timestamp. Negative timestamps select special offsets. A partition fails if the request version
 // predates its special timestamp [L4], or if the request lists it twice.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { nextTurn } from '../../base/slices.ts'
 import { findDuplicates } from '../../cluster/decision.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { Operation, ResourceType } from '../../security/acl/acl.ts'
@@ -22,7 +23,7 @@ const TURN_PARTITIONS = 200
 
 async function turnAfter(clock: Pick<Clock, 'turn'>, earlier?: Promise<void>): Promise<void> {
   await earlier
-  await new Promise<void>((resolve) => clock.turn(resolve))
+  await nextTurn(clock)
 }
 
 /** Handles ListOffsets. */

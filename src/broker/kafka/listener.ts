@@ -5,6 +5,7 @@
 import { must } from '../../base/assert.ts'
 import { FairSet } from '../../base/collections/fair-set.ts'
 import { OperatingError, UnservedError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/slices.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { BrokerSettings, NamedAddress } from '../../config/broker-values.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -313,6 +314,6 @@ export class KafkaListener implements ConnectionHost {
       await sleep(this.clock, 20)
     }
     for (const connection of [...this.#connections.values()]) connection.destroy()
-    await new Promise<void>((resolve) => this.clock.turn(resolve))
+    await nextTurn(this.clock)
   }
 }

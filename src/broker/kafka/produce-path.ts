@@ -73,9 +73,7 @@ interface FrameVerdicts extends Pick<Prevalidation, 'validated'> {
 /** A request for several partitions, until its response. */
 interface Progress {
   readonly cuts: readonly Cut[]
-  readonly topics: ProducedTopic[]
-  /** The results of the last topic. */
-  partitions: ProducedPartition[]
+  readonly topics: (ProducedTopic & { readonly partitions: ProducedPartition[] })[]
   /** The index of the next slice. */
   slice: number
   /** The partitions without a result, plus one until the last slice has run. */
@@ -88,7 +86,6 @@ interface Progress {
 const progressOf = ({ cuts, partitionCount }: ProduceRequestCursor): Progress => ({
   cuts: cuts ?? [],
   topics: [],
-  partitions: [],
   slice: 0,
   left: partitionCount + 1,
   hasFailed: false,
@@ -508,7 +505,8 @@ export class ProducePath {
     for (let continues = request.slice > 0; cursor.nextTopic(); continues = false) {
       const topic = this.#topic(frame)
       const denied = refused || this.#authorizeTopic(source, frame, topic)
-      const partitions = continues ? request.partitions : (request.partitions = [])
+      const continued = continues ? request.topics.at(-1) : undefined
+      const partitions: ProducedPartition[] = continued?.partitions ?? []
       const key = new Uint8Array(frame.bytes.subarray(cursor.topicAt, cursor.topicEnd))
       if (!continues) request.topics.push({ source: key, start: 0, end: key.length, partitions })
       while (cursor.nextPartition()) {

@@ -10,8 +10,6 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { CertificateTerms } from '../../security/tls/subject.ts'
 
-export { endOfLogin, loginOf, type Login }
-
 const REACH_MS = 2000
 
 /** The logins of one broker's connections. */

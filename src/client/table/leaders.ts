@@ -2,7 +2,8 @@
 // works below the client's retries, so a bundle that does not use it does not contain it.
 //
 // The choice is only a hint, because every broker forwards. No response names an address, so the
-// credentials go only to the brokers that the program has listed.
+// credentials go only to the brokers that the program has listed. Requests share no promise and no
+// signal, because a Worker forbids that.
 import { baseOf, type ConnectOptions } from '../transport.ts'
 
 /** How to reach several brokers of one cluster. */
@@ -17,49 +18,44 @@ const CHECK_MS = 5_000
 const TABLES_MAX = 1_000
 const TABLE = /^\/v1\/tables\/[^/?]+(?=\/)/
 
-/** Requests share no promise and no signal, because a Worker forbids that. */
-interface Broker {
-  readonly url: string
-}
-
 /** The latest search for a table's leader. */
 interface Search {
   readonly startMs: number
-  leader: Broker | undefined
+  leader: string | undefined
 }
 
 /** Returns options whose `fetch` chooses a broker, and leaves one that fails. */
 export function overBrokers(options: BrokerOptions): ConnectOptions {
   const { fetch: send = fetch } = options
-  const brokers = options.urls.map((url) => ({ url: baseOf(url) }))
+  const brokers = options.urls.map((url) => baseOf(url))
   const [first] = brokers
   if (first === undefined) throw new TypeError('urls needs at least one broker')
   const searches = new Map<string, Search>()
-  let usual: Broker | undefined
+  let usual: string | undefined
   let guesses = 0
 
   /** Throws unless the broker is ready. */
-  async function check(broker: Broker, signal: AbortSignal): Promise<Broker> {
-    const response = await send(`${broker.url}/readyz`, { signal })
+  async function check(broker: string, signal: AbortSignal): Promise<string> {
+    const response = await send(`${broker}/readyz`, { signal })
     const reason = await response.text()
     if (!response.ok) throw new Error(reason)
     return broker
   }
 
   /** A write to a broker that is down has an unknown outcome, so the brokers must answer first. */
-  const findReady = (given: AbortSignal): Promise<Broker> => {
+  const findReady = (given: AbortSignal): Promise<string> => {
     const signal = AbortSignal.any([given, AbortSignal.timeout(CHECK_MS)])
     const checks = brokers.map((broker) => check(broker, signal))
     return Promise.any(checks).catch(() => brokers[guesses++ % brokers.length] ?? first)
   }
 
-  function leave(broker: Broker): void {
+  function leave(broker: string): void {
     usual = undefined
     for (const search of searches.values()) if (search.leader === broker) search.leader = undefined
   }
 
   /** Asks all brokers in the background, so one that hangs delays nothing. */
-  function leaderOf(table: string, { headers = {} }: RequestInit): Broker | undefined {
+  function leaderOf(table: string, { headers = {} }: RequestInit): string | undefined {
     const last = searches.get(table)
     if (last ? performance.now() < last.startMs + CHECK_MS : searches.size >= TABLES_MAX)
       return last?.leader
@@ -67,8 +63,8 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
     searches.set(table, search)
     let most = 0
     const init = { headers, signal: AbortSignal.timeout(CHECK_MS) }
-    const ask = async (broker: Broker): Promise<void> => {
-      const response = await send(broker.url + table, init)
+    const ask = async (broker: string): Promise<void> => {
+      const response = await send(broker + table, init)
       const { ledHere = 0 } = (await response.json()) as { readonly ledHere?: number }
       if (ledHere > most) [most, search.leader] = [ledHere, broker]
     }
@@ -77,7 +73,7 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
   }
 
   const request = async (given: string, init: RequestInit): Promise<Response> => {
-    const path = given.substring(first.url.length)
+    const path = given.substring(first.length)
     const table = TABLE.exec(path)?.[0]
     const hang = new AbortController()
     const signal = AbortSignal.any([init.signal ?? [], hang.signal].flat())
@@ -95,7 +91,7 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
     }
     signal.addEventListener('abort', stop)
     try {
-      const response = await send(broker.url + path, { ...init, signal })
+      const response = await send(broker + path, { ...init, signal })
       if (response.status >= 500) leave(broker)
       if (!response.body || !response.headers.get('content-type')?.includes('event-stream')) {
         stop()
@@ -110,5 +106,5 @@ export function overBrokers(options: BrokerOptions): ConnectOptions {
       throw error
     }
   }
-  return { ...options, url: first.url, fetch: request }
+  return { ...options, url: first, fetch: request }
 }

@@ -3,6 +3,7 @@
 // batch the meter looks at every record, even if it must decompress them.
 import { concatBytes } from '../../base/bytes.ts'
 import { FormatError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/slices.ts'
 import { MiB } from '../../base/units.ts'
 import type { Pace } from '../../flow/pace.ts'
 import type { TimeRun } from '../../log/state/time-bounds.ts'
@@ -131,7 +132,7 @@ export class TimeMeter {
 
   async #yield(): Promise<void> {
     this.#stepBytes = 0
-    await new Promise<void>((resolve) => this.#deps.clock.turn(resolve))
+    await nextTurn(this.#deps.clock)
     await this.#deps.pace?.turn()
   }
 }

@@ -11,7 +11,7 @@ import { STRING_BYTES_MAX } from '../read-plan.ts'
 const FIRST_FLEXIBLE = 9
 const FIRST_TOPIC_ID = 13
 
-/** A slice ends after this many partitions or bytes. Either takes about 2 ms to append. */
+/** A slice ends after this many partitions or bytes. */
 const SLICE_PARTITIONS = 200
 const SLICE_BYTES = 2 * MiB
 

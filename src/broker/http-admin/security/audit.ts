@@ -2,6 +2,7 @@
 // part of the log and says where the next continues. It verifies no hashes.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import type { AuditEntry, AuditPage, AuditQuery } from '../../../ports/admin/security.ts'
 import { batchLength } from '../../../record/header.ts'
@@ -49,7 +50,7 @@ export async function searchAudit(scope: Scope, query: AuditQuery): Promise<Audi
       next = entry.offset
       break
     }
-    await new Promise<void>((resolve) => broker.ports.clock.turn(resolve))
+    await nextTurn(broker.ports.clock)
   }
   return { entries: [...byHash.values()], next: next > start ? next : null }
 }

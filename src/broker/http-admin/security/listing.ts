@@ -1,5 +1,6 @@
 // Filters, sorts and pages a list. A cluster holds up to 200,000 ACLs, and sorting them all would
 // stall the broker. A partial quicksort orders only the wanted page, and yields to other work.
+import { nextTurn } from '../../../base/slices.ts'
 import type { Listed, Listing } from '../../../ports/admin/security.ts'
 import type { Clock } from '../../../ports/clock.ts'
 
@@ -39,7 +40,7 @@ export async function listed<Item, Shown>(
   const split = async (pool: readonly Item[], sideOf: (key: Key) => number) => {
     const sides: [Item[], Item[], Item[]] = [[], [], []]
     for (let at = 0; at < pool.length; at += SLICE) {
-      if (at > 0) await new Promise<void>((resolve) => broker.ports.clock.turn(resolve))
+      if (at > 0) await nextTurn(broker.ports.clock)
       for (const item of pool.slice(at, at + SLICE)) sides[1 + sideOf(keyOf(item))]?.push(item)
     }
     return sides

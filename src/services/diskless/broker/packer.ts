@@ -66,6 +66,7 @@ export class Packer {
   #uploads = 0
   #cancel: Cancel = () => undefined
   #lastStartMs = -Infinity
+  /** The open pack waits for no slice beyond this time. */
   #latestMs = 0
   #heldUntilMs = -Infinity
   /** By pipeline, the oldest first. */

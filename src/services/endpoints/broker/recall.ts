@@ -10,6 +10,7 @@
 import { assert } from '../../../base/assert.ts'
 import { equalBytes } from '../../../base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
@@ -205,7 +206,7 @@ export class Recall {
     const { log, ports } = this.#deps
     const source = { compression: ports.compression, decompressedMax: DECOMPRESSED_MAX }
     // A cached log needs no I/O, so nothing else would run until its end.
-    await new Promise<void>((resolve) => ports.clock.turn(resolve))
+    await nextTurn(ports.clock)
     const read = await log.read(target, { from, bytesMax: MiB / 2, waitMs: 0 }, UNCOMMITTED)
     let records = 0
     try {

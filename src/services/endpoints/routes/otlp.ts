@@ -13,6 +13,7 @@ import { ProblemError, badRequest, problemOf, type Problem } from '../../../../e
 import { essenceOf, type ProduceHandler } from '../../../../edge/produce/produce.ts'
 import type { CachedTopic, TopicCache } from '../../../../edge/topic-cache.ts'
 import { asError, OperatingError, TooLargeError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { qualified, topicPrefix } from '../../schemas/ports/contexts.ts'
 import { registerSchema } from '../../schemas/routes/handler.ts'
 import { fromJson } from '../core/otlp/json.ts'
@@ -68,7 +69,7 @@ export class OtlpHandler {
     }
     const pause = (): Promise<void> => {
       take(TURN_BYTES)
-      return new Promise((resolve) => clock.turn(resolve))
+      return nextTurn(clock)
     }
     try {
       let request = await readBody(context, { compression, bodyBytesMax, reserve: take })

@@ -8,6 +8,7 @@
 // A lease covers the longest wait and one attempt, so it is never extended. A replay or a new
 // leader ends it while its request runs on, so an ordered push holds one record of a key at a time.
 import { assert } from '../../../base/assert.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { KiB, MiB } from '../../../base/units.ts'
 import { backoffMs, within } from '../../../flow/backoff.ts'
 import { SERVICE_RETRY } from '../../../flow/retry-policies.ts'
@@ -306,7 +307,7 @@ export class Courier {
   }
 
   #turn(): Promise<void> {
-    return new Promise((resolve) => this.#deps.ports.clock.turn(resolve))
+    return nextTurn(this.#deps.ports.clock)
   }
 
   #watch(work: Promise<void>): void {

@@ -2,7 +2,7 @@
 // revision that it was based on, and throws OPERATION_NOT_ATTEMPTED if another has overtaken it.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { loginOf } from '../../../broker/security/sessions.ts'
+import { loginOf } from '../../../cluster/security/revoked.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import { holdRefusal } from '../../../cluster/holds.ts'
 import { deepEqual } from '../../../cluster/image-delta.ts'

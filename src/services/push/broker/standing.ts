@@ -1,6 +1,6 @@
 // Decides from the metadata whether a push may deliver in this cluster. It runs with the rights of
 // its author, and only for as long as the login with which that author has stored it would last.
-import { endOfLogin, type Login } from '../../../broker/security/sessions.ts'
+import { endOfLogin, type Login } from '../../../cluster/security/revoked.ts'
 import { storesAhead } from '../../../cluster/decide/history.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { retryIdOf } from '../../../cluster/links/retries.ts'

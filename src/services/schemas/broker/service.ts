@@ -5,6 +5,7 @@
 // The first change creates the topic. Until then an empty registry replies.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import { MiB } from '../../../base/units.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
@@ -186,7 +187,7 @@ export class SchemaService {
         if (refusal !== null) refuse('NOT_PERMITTED', `${refusal}.`)
         append(record)
       },
-      pause: () => new Promise((resolve) => clock.turn(resolve)),
+      pause: () => nextTurn(clock),
       async analyse(job) {
         const finished = await schemaJobs?.run(job)
         if (finished) return finished.result

@@ -2,6 +2,7 @@
 // no newer epoch has opened. One round serves all reads that arrived before it began.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
+import { nextTurn } from '../../../base/slices.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import type { Replica } from '../../../replication/replica.ts'
@@ -45,7 +46,7 @@ export class Barrier {
 
   async #round(previous: Promise<unknown>): Promise<number> {
     await previous
-    await new Promise<void>((resolve) => this.#clock.turn(resolve))
+    await nextTurn(this.#clock)
     this.#next = null
     // A handover ends with a new epoch, which would fail the round.
     await this.#replica.leader?.pending

@@ -12,6 +12,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { Cache } from '../../../../base/collections/cache.ts'
 import { crc32cRange } from '../../../../base/crc32c.ts'
+import { nextTurn } from '../../../../base/slices.ts'
 import { BUCKETLESS_PROPERTY } from '../../../../cluster/decide/bucketless.ts'
 import { firstEpoch } from '../../../../cluster/decide/first-epochs.ts'
 import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
@@ -229,7 +230,7 @@ export class RouteOrder {
   #wait(queue: PlaceholderQueue, client: number, end: RouteEnd): void {
     const { member, ports } = this.#broker
     const ask = async (ends: RouteEnd[]): Promise<unknown> => {
-      await new Promise<void>((resolve) => ports.clock.turn(resolve))
+      await nextTurn(ports.clock)
       this.#asking.delete(client)
       const brokers = member.image().liveBrokers()
       const others = brokers.flatMap(({ id }) => (id === this.#selfId ? [] : id))

@@ -3,6 +3,7 @@
 // repeat. The coordinators' topic is created by the first request that creates a state.
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../../base/errors.ts'
+import { nextTurn } from '../../../../base/slices.ts'
 import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import { QUEUE_STATE_TOPIC } from '../../../../cluster/topic-name.ts'
 import { NO_STATE, outcome, Step } from '../../core/state/shard.ts'
@@ -108,7 +109,7 @@ export class QueueStateClient {
         UNAVAILABLE.includes(one.code) ? outcome(COORDINATOR_NOT_AVAILABLE) : one
       return { results: results.map(known) }
     }
-    const results = new Promise<void>((resolve) => ports.clock.turn(resolve)).then(async () => {
+    const results = nextTurn(ports.clock).then(async () => {
       if (this.#open.get(partition)?.requests === requests) this.#open.delete(partition)
       const at = { topicId, partition }
       return (await log.atLeader(at, RUN, { requests }, 'idempotent write', { check })).results

@@ -12,6 +12,7 @@
 import { assert } from '../../../../base/assert.ts'
 import { ErrorCode, errorName } from '../../../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../../../base/errors.ts'
+import { nextTurn } from '../../../../base/slices.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { Origin } from '../../../../broker/append/admission.ts'
 import { hasCode } from '../../../../broker/cluster-log/partition-lookup.ts'
@@ -118,7 +119,7 @@ export class WriteQueue {
   }
 
   async #run(): Promise<void> {
-    await new Promise<void>((resolve) => this.#deps.ports.clock.turn(resolve))
+    await nextTurn(this.#deps.ports.clock)
     while (this.#queue.length > 0) {
       const writes = this.#take()
       await this.#serve(writes).catch((error: unknown) => this.#fail(writes, error))
