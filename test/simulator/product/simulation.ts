@@ -33,6 +33,9 @@ const FEATURES: Record<FeatureName, (world: Fixture) => Feature | Promise<Featur
 /** Kafka's clients give up within a run. */
 const RETRIES = { forMs: 12_000, backoffMs: 100 }
 
+/** Without faults, a record is archived within the longest `tier.upload.max.lag.ms`, and a check. */
+const ARCHIVING_MS = 5000
+
 /** The result of one seed. */
 export interface Outcome {
   /** Null if all checks passed. */
@@ -94,6 +97,7 @@ async function run(world: Fixture): Promise<void> {
     await check(world, features)
   }
   if (!plan.hasRestore) return
+  await cluster.sleep(Math.max(0, archivedMs + ARCHIVING_MS - site.wallMs()))
   await loseAndRestore(world, features, archivedMs)
   await withClients(world, features, () => cluster.sleep(4000))
   await check(world, features)
