@@ -2,9 +2,10 @@
 // groups, and on transactional ids. Rights on the cluster stay each cluster's own.
 //
 // No copy may open a topic or a group that is not the link's. An ALLOW on a prefix or on `*` that
-// could is narrowed to the link's own. A DENY stays whole, because it may limit any other ACL.
-// It follows wherever a copied ALLOW reaches, even if the patterns exclude its name. The ACLs of a
-// hold or a subject go with their topic, and those of all subjects go with the registry.
+// could is narrowed to the link's own. The mirror of a deleted topic gets no new ALLOW. A DENY
+// stays whole, because it may limit any other ACL. It follows wherever a copied ALLOW reaches, even
+// if the patterns exclude its name. The ACLs of a hold or a subject go with their topic, and those
+// of all subjects go with the registry.
 import { PatternType, Permission, ResourceType, WILDCARD } from '../../../security/acl/acl.ts'
 import { HOLD_PREFIX, SUBJECT_PREFIX } from '../../../security/acl/acl.ts'
 import { aclKey, guardedPrefixOf, type Acl } from '../../../security/acl/acl.ts'
@@ -19,6 +20,8 @@ export interface AclTarget {
   /** The names of the link's topics, and of the others, with those of their holds and pushes. */
   readonly mirrors: readonly string[]
   readonly ownTopics: readonly string[]
+  /** Whether an ACL would be a new right to the mirror of a deleted topic. */
+  readonly opensOrphan?: (acl: Acl) => boolean
   /** The groups that follow. */
   readonly groups: readonly string[]
   readonly inheritance: Inheritance | null
@@ -79,9 +82,10 @@ const wantedBy = ({ topics, groups }: LinkOptions, acl: Acl): string[] =>
   (acl.resourceType === ResourceType.TOPIC ? topics : groups).filter((one) => !one.startsWith('!'))
 
 /** Whether an ACL opens a topic of the target's own, or names that no pattern asks for. */
-function isTooWide({ options, ownTopics }: AclTarget, acl: Acl): boolean {
+function isTooWide({ options, ownTopics, opensOrphan }: AclTarget, acl: Acl): boolean {
   const { resourceType: type, permission } = acl
   if (permission !== Permission.ALLOW || type === ResourceType.TRANSACTIONAL_ID) return false
+  if (opensOrphan?.(acl) === true) return true
   const ofSubject = isOn(SUBJECT_PREFIX, acl) ? onTopics(acl) : null
   if (ofSubject !== null && options.schemas) return false
   const main = ofSubject ?? acl
@@ -96,7 +100,8 @@ function isTooWide({ options, ownTopics }: AclTarget, acl: Acl): boolean {
 function narrow({ options, mirrors, groups }: AclTarget, acl: Acl): Acl[] {
   const isGroup = acl.resourceType === ResourceType.GROUP
   const simple = isGroup ? wantedBy(options, acl).filter((one) => /^[^*]+\*?$/.test(one)) : []
-  const names = isGroup ? [...simple, ...groups.filter((one) => !selects(simple, one))] : mirrors
+  if (options.schemas && !isGroup) simple.push(`${SUBJECT_PREFIX}*`)
+  const names = [...simple, ...(isGroup ? groups.filter((one) => !selects(simple, one)) : mirrors)]
   return names.flatMap((name) => {
     const isPrefix = simple.includes(name) && name.endsWith('*')
     const resourceName = isPrefix ? name.substring(0, name.length - 1) : name
@@ -189,6 +194,7 @@ export function planAcls(all: readonly Acl[], target: AclTarget): AclPlan {
   const keys = new Set(seen.map(aclKey))
   const narrowed = wide
     .flatMap((acl) => narrow(target, acl))
+    .filter((acl) => target.opensOrphan?.(acl) !== true)
     .filter((acl) => !keys.has(aclKey(acl)) && keys.add(aclKey(acl)))
   for (const acl of limiting(others, [...seen, ...narrowed])) seen.push(acl)
   const isRevoked = (acl: Acl): boolean => revoked.has(aclKey(acl))

@@ -1,6 +1,7 @@
 // No right is gained or lost by a link, and no revoked one returns.
 import { expect, test } from 'vitest'
 import { Operation, PatternType, ResourceType } from '../../../../src/security/acl/acl.ts'
+import { AUDIT_TOPIC } from '../../../../src/security/audit/audit-event.ts'
 import { planAcls } from '../../../../src/services/links/core/acls.ts'
 import { DEFAULT_OPTIONS } from '../../../../src/services/links/core/requests.ts'
 import { produce, remove } from '../actions.ts'
@@ -17,6 +18,8 @@ import {
   mayRead,
   revoke,
 } from './support.ts'
+
+const AUDITED = { 'audit.log.enable': 'true' }
 
 test('The way home through an emptied former source keeps the ACLs', () =>
   regions(GUARDED, async (east, west) => {
@@ -222,10 +225,21 @@ test('A right to a topic that was made anew does not open the former one', () =>
     await link(west, east, { acls: true })
     await remove(east, 'ex-port')
     await east.client.createTopic('ex-port')
-    await grant(east, 'b:ex-port', 'c:ex-')
+    await grant(east, 'b:ex-port', 'c:ex-', 'd:*')
+    await east.client.createTopic('ex-change')
     await west.sleep(6000)
-    expect(aclsOf(west)).toEqual(['a:ex-port', 'c:ex-'])
+    expect(aclsOf(west)).toEqual(['a:ex-port', 'c:ex-change', 'd:ex-change'])
     await remove(west, 'ex-port')
     await west.sleep(6000)
     expect(aclsOf(west)).toEqual(aclsOf(east))
+  }))
+
+test("A wildcard does not open the target's audit log", () =>
+  regions({ ...GUARDED, settings: { ...GUARDED.settings, ...AUDITED } }, async (east, west) => {
+    await east.client.createTopic('pay')
+    await grant(east, 'analyst:*')
+    await link(west, east, { acls: true, schemas: true })
+    await west.sleep(6000)
+    const names = ['pay', '/subjects/money.proto', AUDIT_TOPIC]
+    expect(names.map((name) => mayRead(west, 'analyst', name))).toEqual([true, true, false])
   }))

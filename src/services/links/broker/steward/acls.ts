@@ -8,7 +8,7 @@ import type { ClusterImage } from '../../../../cluster/image.ts'
 import type { TopicChange } from '../../../../cluster/links/decide.ts'
 import { roleOf, type Link } from '../../../../cluster/links/state.ts'
 import { pushesOf } from '../../../../cluster/pushes.ts'
-import { TOPIC_ROLES } from '../../../../cluster/topic-name.ts'
+import { TOPIC_ROLES, isHiddenTopic } from '../../../../cluster/topic-name.ts'
 import { operation } from '../../../../kafka-connection/dialer.ts'
 import {
   HOLD_PREFIX,
@@ -64,6 +64,8 @@ const namesOf = (acls: readonly Acl[]): string[] => [
   ...new Set(acls.map(({ principal, resourceName }) => `${principal} on ${resourceName}`)),
 ]
 
+const isCoordinators = (name: string): boolean => TOPIC_ROLES.has(name) && isHiddenTopic(name)
+
 /** The names of the link's topics, and of this cluster's own. */
 function topicsOf(image: ClusterImage, link: Link): Pick<AclTarget, 'mirrors' | 'ownTopics'> {
   const mirrors = [...copiesOf(image, link.name), ...sharedBy(image, link)].map(
@@ -71,7 +73,7 @@ function topicsOf(image: ClusterImage, link: Link): Pick<AclTarget, 'mirrors' | 
   )
   const linked = new Set(mirrors)
   const ownTopics = [...image.allTopics()].flatMap(({ id, name }) =>
-    linked.has(name) || TOPIC_ROLES.has(name) || isSaved(roleOf(image, id)) ? [] : name,
+    linked.has(name) || isCoordinators(name) || isSaved(roleOf(image, id)) ? [] : name,
   )
   return { mirrors, ownTopics }
 }
@@ -126,7 +128,9 @@ export async function followAcls(
     HOLD_PREFIX + topic,
     ...(pushes.get(topic) ?? []).map(({ name }) => PUSH_PREFIX + name),
   ]
+  const closed = orphans.flatMap(resourcesOf)
   const target = {
+    opensOrphan: (acl: Acl) => !isHere(acl) && allowedIn([acl], closed).length > 0,
     options: link.options,
     mirrors: mirrors.flatMap(resourcesOf),
     groups,
