@@ -43,7 +43,9 @@ test('No secret leaves the metadata, so a restored push waits for them, and skip
       const text = JSON.stringify([shown, cluster.logs.map(formatLine)])
       expect(['planted', SECRET.slice(6)].filter((secret) => text.includes(secret))).toEqual([])
 
-      expect(await restoreMachine(cluster)).toMatch(/no secrets of these pushes.*: hook \(1\)/)
+      expect(await restoreMachine(cluster)).toMatch(
+        /no secrets of these pushes.*losses omits.*: hook \(1\)/,
+      )
       hook.answer = () => 200
       await cluster.startAll()
       await produce(cluster, 'orders', ['c'])

@@ -230,7 +230,7 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
     pushRepeats(outcome),
     'The bucket has no secrets of these pushes, so each waits for "stratalog push alter NAME ' +
       '--to URL --secret-file FILE", with its query and its headers. Stop the former cluster ' +
-      'first. They may repeat so many records',
+      'first. Their count of losses omits what this restore loses. They may repeat so many records',
   ]
   yield [
     lackedRanges(outcome, (topic, isCopied) => isCopied && isDiskless(topic.configs)),
