@@ -3,6 +3,7 @@
 import type { Context } from 'hono'
 import { ErrorCode, errorName } from '../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../src/base/errors.ts'
+import type { Reach } from '../../src/ports/admin/security.ts'
 import { LINKS } from '../../src/services/links/routes/admin.ts'
 import { PUSHES } from '../../src/services/push/routes/admin.ts'
 import { readBody } from '../body.ts'
@@ -56,7 +57,7 @@ export async function handle(
   deps: GatewayDeps,
   context: Context,
   route: string,
-  { query = {}, body: schema, isMonitoring }: Description,
+  { query = {}, body: schema, response: described, isMonitoring }: Description,
 ): Promise<Response> {
   checkAdmitted(context)
   const isLasting = route in SECURITY || route in LINKS || route in PUSHES
@@ -74,8 +75,10 @@ export async function handle(
   const response = await deps.admin.serve(request).catch((error: unknown) => {
     throw explained(error)
   })
-  if (response === undefined) return context.body(null, 204, HEADERS)
-  return context.body(JSON.stringify(response), 200, { ...HEADERS, 'content-type': JSON_TYPE })
+  const ids = (response as Partial<Reach> | undefined)?.unconfirmed?.join()
+  const headers = { ...HEADERS, ...(ids && { 'stratalog-unconfirmed': ids }) }
+  if (described === undefined) return context.body(null, 204, headers)
+  return context.body(JSON.stringify(response), 200, { ...headers, 'content-type': JSON_TYPE })
 }
 
 async function forward(

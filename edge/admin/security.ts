@@ -111,7 +111,7 @@ export const SECURITY: Descriptions<types.SecurityRoutes> = {
   'POST /v1/admin/acls/delete': {
     summary: 'Delete exactly these ACLs',
     body: RULES,
-    response: object({ deleted: INTEGER }),
+    response: object({ deleted: INTEGER, unconfirmed: list(INTEGER) }),
   },
   'GET /v1/admin/quotas': {
     summary: 'List quotas',

@@ -1,6 +1,8 @@
 // AlterAccess ends or restores the access of a user or a certificate. Like the APIs in
 // cluster-admin.ts, it is Stratalog's own and is not advertised.
 import type { AccessResult, Reach } from '../ports/admin/security.ts'
+import { createAclsResponse, type CreateAclsResponse } from './messages/30-create-acls.ts'
+import { deleteAclsResponse, type DeleteAclsResponse } from './messages/31-delete-acls.ts'
 import {
   expireDelegationTokenResponse,
   type ExpireDelegationTokenResponse,
@@ -45,5 +47,17 @@ export const withReach = <Response>(
 /** ExpireDelegationTokenResponse. After a removal it names the brokers that may have the token. */
 export const expireTokenResponse: Schema<ExpireDelegationTokenResponse & Reach> = withReach(
   expireDelegationTokenResponse,
+  2,
+)
+
+/** CreateAclsResponse, with the brokers that may lack a restriction. */
+export const createdAclsResponse: Schema<CreateAclsResponse & Reach> = withReach(
+  createAclsResponse,
+  2,
+)
+
+/** DeleteAclsResponse, with the brokers that may still have the ACLs. */
+export const deletedAclsResponse: Schema<DeleteAclsResponse & Reach> = withReach(
+  deleteAclsResponse,
   2,
 )

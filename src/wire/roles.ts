@@ -1,6 +1,8 @@
 // DescribeRoles and AlterRoles, which list and change the members of roles. Like the APIs in
 // cluster-admin.ts, they are Stratalog's own and are not advertised. A role's grants are ordinary
 // ACLs, so Kafka's ACL APIs manage those.
+import type { Reach } from '../ports/admin/security.ts'
+import { withReach } from './access.ts'
 import type { Field, Schema } from './schema.ts'
 
 interface Member {
@@ -66,8 +68,10 @@ export const alterRolesRequest: Schema<AlterRolesRequest> = {
 }
 
 /** AlterRolesResponse, version 0. */
-export const alterRolesResponse: Schema<AlterRolesResponse> = {
-  name: 'AlterRolesResponse',
-  ...ALTER_ROLES,
-  fields: [['results', '[]struct', { fields: resultFields }]],
-}
+export const alterRolesResponse: Schema<AlterRolesResponse & Reach> = withReach<AlterRolesResponse>(
+  {
+    name: 'AlterRolesResponse',
+    ...ALTER_ROLES,
+    fields: [['results', '[]struct', { fields: resultFields }]],
+  },
+)

@@ -2,7 +2,7 @@
 // feature that is off, and the way to send a change.
 import type { ComponentChildren, JSX } from 'preact'
 import type { Listed } from '../../../src/ports/admin/security.ts'
-import { api, type RequestOptions } from '../app/api.ts'
+import { request, type RequestOptions } from '../app/api.ts'
 import { reloadAll, useApi, useDebounced, type Resource } from '../app/hooks.ts'
 import { setParams, useParam } from '../app/router.ts'
 import type { Query } from '../app/url.ts'
@@ -11,8 +11,10 @@ import { cut, toast, useTableState, type Column } from '../ui/index.ts'
 
 /** Sends a change and confirms it. Everything is loaded again, because rights may have changed. */
 export async function change(path: string, options: RequestOptions, done: string): Promise<void> {
-  await api(path, { method: 'POST', ...options })
+  const { headers } = await request(path, { method: 'POST', ...options })
   toast(done)
+  const ids = headers.get('stratalog-unconfirmed')
+  if (ids !== null) toast(`Access may go on. Broker ${ids} did not confirm this.`, 'bad')
   reloadAll()
 }
 

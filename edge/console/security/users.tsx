@@ -2,8 +2,7 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { hex } from '../../../src/base/bytes.ts'
-import { asError } from '../../../src/base/errors.ts'
-import { PASSWORD_LENGTH_MIN, type Reach, type User } from '../../../src/ports/admin/security.ts'
+import { PASSWORD_LENGTH_MIN, type User } from '../../../src/ports/admin/security.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { userPrincipal } from '../../../src/security/identity.ts'
 import { api, url } from '../app/api.ts'
@@ -104,16 +103,8 @@ export function Users(): JSX.Element {
   )
 }
 
-/** The deletion revokes the user. Only a change of access names the brokers that lack it. */
-async function remove(user: string): Promise<void> {
-  await change(url`/v1/admin/users/${user}`, { method: 'DELETE' }, `Deleted ${user}.`)
-  const json = { action: 'disconnect', subject: userPrincipal(user) }
-  const warning = await api<Reach>('/v1/admin/revocations', { method: 'POST', json }).then(
-    ({ unconfirmed: ids }) => ids.length > 0 && `Broker ${ids.join()} did not confirm this.`,
-    (error: unknown) => asError(error).message,
-  )
-  if (warning) toast(`Access may go on. ${warning}`, 'bad')
-}
+const remove = (user: string): Promise<void> =>
+  change(url`/v1/admin/users/${user}`, { method: 'DELETE' }, `Deleted ${user}.`)
 
 /** Creates a user if `user` is null. */
 function PasswordDialog(props: { user: string | null; onClose: () => void }): JSX.Element {

@@ -1,17 +1,20 @@
 // Manages ACLs and roles. Reading needs Describe on the cluster and changing needs Alter. Without
 // an authorizer every operation fails with SECURITY_DISABLED, as in Kafka. A change resolves once
-// this broker enforces it.
+// this broker enforces it. One that can take a right away also names the brokers that may not.
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { DeletedAcls } from '../../cluster/security/acls.ts'
+import { accessPolicy } from '../../config/security/authorization.ts'
+import type { Reach } from '../../ports/admin/security.ts'
 import type { Acl, AclFilter, RoleChange } from '../../security/acl/acl.ts'
 import {
   matchesFilter,
   Operation,
   PatternType,
+  Permission,
   ResourceType,
   WILDCARD,
   wireFilter,
@@ -40,7 +43,12 @@ const aclChange = (acl: Acl, code: number): Change => [
 const codeAt = (outcomes: readonly Outcome[], at: number): number =>
   must(outcomes[at], 'Each change has an outcome').code
 
-/** The operations on ACLs and roles. A change returns one outcome per item, in order. */
+/** One outcome per item, in order. */
+interface Changed<Result = Outcome> extends Reach {
+  readonly results: readonly Result[]
+}
+
+/** The operations on ACLs and roles. */
 export class AclAdmin {
   readonly #actor: Actor
 
@@ -58,7 +66,7 @@ export class AclAdmin {
   }
 
   /** As in Kafka, a resource need not exist. That is often a typo, so the broker logs a warning. */
-  async create(acls: readonly Acl[]): Promise<readonly Outcome[]> {
+  async create(acls: readonly Acl[]): Promise<Changed> {
     this.#demand(Operation.ALTER)
     const { controller, image, telemetry } = this.#actor
     const results = await resultsOf(controller.createAcls(acls), acls)
@@ -70,11 +78,13 @@ export class AclAdmin {
     if (idle.length > 0)
       telemetry.log('warn', 'new ACL matches nothing', { ...idle[0], count: idle.length })
     await record(this.#actor, () => acls.map((acl, at) => aclChange(acl, codeAt(results, at))))
-    return results
+    // In an open cluster, a resource's first ACL closes it to everyone else.
+    const isOpen = accessPolicy(this.#actor.settings.read).allowsIfNoAcl
+    return this.#changed(results, isOpen || acls.some((acl) => acl.permission === Permission.DENY))
   }
 
   /** Deletes the ACLs that match each filter and returns them. */
-  async delete(filters: readonly AclFilter[]): Promise<readonly DeletedAcls[]> {
+  async delete(filters: readonly AclFilter[]): Promise<Changed<DeletedAcls>> {
     this.#demand(Operation.ALTER)
     const none = filters.map(() => ({ acls: [] }))
     const results = await resultsOf(this.#actor.controller.deleteAcls(filters), none)
@@ -85,7 +95,7 @@ export class AclAdmin {
         return acls.map((acl) => aclChange(acl, code))
       }),
     )
-    return results
+    return this.#changed(results)
   }
 
   /** Lists the members of all roles. */
@@ -96,7 +106,7 @@ export class AclAdmin {
   }
 
   /** Adds and removes members. A role needs no creation: it exists while it has a member or ACL. */
-  async alterRoles(changes: readonly RoleChange[]): Promise<readonly Outcome[]> {
+  async alterRoles(changes: readonly RoleChange[]): Promise<Changed> {
     this.#demand(Operation.ALTER)
     const results = await resultsOf(this.#actor.controller.alterRoles(changes), changes)
     await record(this.#actor, () =>
@@ -104,7 +114,16 @@ export class AclAdmin {
         return [`Role:${role}`, codeAt(results, at), `${isMember ? 'add' : 'remove'} ${principal}`]
       }),
     )
-    return results
+    return this.#changed(results)
+  }
+
+  async #changed<Result extends Outcome>(
+    results: readonly Result[],
+    mayRestrict = true,
+  ): Promise<Changed<Result>> {
+    const asks = mayRestrict && results.some(({ code }) => code === ErrorCode.NONE)
+    const reach = asks ? await this.#actor.authentication.sessions.reach() : { unconfirmed: [] }
+    return { results, ...reach }
   }
 
   #demand(operation: number): void {

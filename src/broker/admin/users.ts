@@ -176,7 +176,7 @@ export class UserAdmin {
     name: string,
     set: readonly Omit<NewCredential, 'name'>[],
     mustExist?: boolean,
-  ): Promise<Outcome> {
+  ): Promise<Outcome & Partial<Reach>> {
     this.#demandAlter()
     const { authentication, controller, image } = this.#actor
     const stored = image().security.credentials.get(name)
@@ -200,7 +200,8 @@ export class UserAdmin {
       ...this.#standing(name),
     }
     await record(this.#actor, () => [[`User:${name}`, outcome.code, content]])
-    return { code: outcome.code, message: outcome.message }
+    const reach = set.length === 0 && !isFailed(outcome) && (await authentication.sessions.reach())
+    return { code: outcome.code, message: outcome.message, ...reach }
   }
 
   /** Lists the revoked users and keys. Needs Describe on the cluster. */

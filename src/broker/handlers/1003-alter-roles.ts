@@ -9,8 +9,9 @@ export const alterRolesApi: Api = defineAdminApi({
   maxVersion: 0,
   request: alterRolesRequest,
   response: alterRolesResponse,
-  handle: async (admin, { changes }) => ({
-    results: (await admin.acls.alterRoles(changes)).map(coded),
-  }),
+  async handle(admin, { changes }) {
+    const { results, unconfirmed } = await admin.acls.alterRoles(changes)
+    return { results: results.map(coded), unconfirmed }
+  },
   failure: ({ changes }, error) => ({ results: changes.map(() => error) }),
 })

@@ -1,6 +1,7 @@
 // CreateAcls adds ACLs and responds once this broker enforces them.
 // v2 flexible · v3 user resources (KIP-373).
-import { createAclsRequest, createAclsResponse } from '../../wire/messages/30-create-acls.ts'
+import { createdAclsResponse } from '../../wire/access.ts'
+import { createAclsRequest } from '../../wire/messages/30-create-acls.ts'
 import { coded, defineAdminApi, type Api } from './shared/api.ts'
 
 /** The CreateAcls API. */
@@ -9,14 +10,15 @@ export const createAclsApi: Api = defineAdminApi({
   minVersion: 1,
   maxVersion: 3,
   request: createAclsRequest,
-  response: createAclsResponse,
+  response: createdAclsResponse,
   async handle(admin, { creations }) {
     const acls = creations.map(({ resourcePatternType, permissionType, ...rest }) => ({
       ...rest,
       patternType: resourcePatternType,
       permission: permissionType,
     }))
-    return { results: (await admin.acls.create(acls)).map(coded) }
+    const { results, unconfirmed } = await admin.acls.create(acls)
+    return { results: results.map(coded), unconfirmed }
   },
   failure: ({ creations }, error) => ({ results: creations.map(() => error) }),
 })

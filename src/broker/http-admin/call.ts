@@ -84,7 +84,10 @@ export interface AdminCall<Types extends RouteTypes = RouteTypes> extends Scope,
   readonly body: Types['body']
 }
 
-type Responded<Types> = Types extends { readonly response: infer Response } ? Response : void
+/** A route without a body can still name the brokers that lack its change, in a header. */
+type Responded<Types> = Types extends { readonly response: infer Response }
+  ? Response
+  : void | { readonly unconfirmed: readonly number[] }
 
 /** The handlers of an area's routes, and the tasks that they run. */
 export interface Area<Routes> {

@@ -85,7 +85,7 @@ export class Authentication implements Authenticator {
     this.#deps = deps
     this.hashing = deps.hashing
     this.tokens = new DelegationTokens(shared)
-    this.sessions = new Sessions(member, deps.clock)
+    this.sessions = new Sessions(member, deps)
     this.#reserved = reservedPrincipals(deps.settings)
     this.#log = new LoginLog(deps)
     for (const { name, usesSasl } of listenerSecurity(deps.settings)) {

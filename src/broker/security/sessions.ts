@@ -7,6 +7,7 @@ import { AWAIT_IMAGE } from '../../cluster/member/methods.ts'
 import { endOfLogin, loginOf, type Login } from '../../cluster/security/revoked.ts'
 import type { Reach } from '../../ports/admin/security.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Identity } from '../../security/identity.ts'
 import type { CertificateTerms } from '../../security/tls/subject.ts'
 
@@ -18,11 +19,16 @@ const LAG_MS = 1500
 export class Sessions {
   readonly #member: Pick<ClusterMember, 'image' | 'peers'>
   readonly #clock: Clock
+  readonly #telemetry: Telemetry
   readonly #logins = new WeakMap<Identity, Login>()
 
-  constructor(member: Pick<ClusterMember, 'image' | 'peers'>, clock: Clock) {
+  constructor(
+    member: Pick<ClusterMember, 'image' | 'peers'>,
+    { clock, telemetry }: { readonly clock: Clock; readonly telemetry: Telemetry },
+  ) {
     this.#member = member
     this.#clock = clock
+    this.#telemetry = telemetry
   }
 
   /** Notes a login. */
@@ -38,7 +44,7 @@ export class Sessions {
     return endOfLogin(this.#member.image().security, identity, login, this.#clock.wallMs())
   }
 
-  /** Finds the brokers that may still lack this broker's metadata. */
+  /** Finds the brokers that may lack a loss of access. Kafka's tools have only the log for it. */
   async reach(): Promise<Reach> {
     const { peers } = this.#member
     const image = this.#member.image()
@@ -46,6 +52,9 @@ export class Sessions {
     const live = ids.filter((id) => image.isLive(id))
     const request = { version: image.version, waitMs: LAG_MS }
     const { responses } = await peers.callAll(AWAIT_IMAGE, live, request, { timeoutMs: REACH_MS })
-    return { unconfirmed: ids.filter((id) => !responses.has(id)) }
+    const unconfirmed = ids.filter((id) => !responses.has(id))
+    if (unconfirmed.length > 0)
+      this.#telemetry.log('warn', 'change of access not confirmed', { brokers: unconfirmed.join() })
+    return { unconfirmed }
   }
 }

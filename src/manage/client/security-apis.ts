@@ -1,9 +1,10 @@
 // The APIs for users, ACLs, roles, quotas and delegation tokens. They are separate from
 // apis.ts so that other commands do not load their schemas.
 import { alterAccessRequest, alterAccessResponse, expireTokenResponse } from '../../wire/access.ts'
+import { createdAclsResponse, deletedAclsResponse } from '../../wire/access.ts'
 import { describeAclsRequest, describeAclsResponse } from '../../wire/messages/29-describe-acls.ts'
-import { createAclsRequest, createAclsResponse } from '../../wire/messages/30-create-acls.ts'
-import { deleteAclsRequest, deleteAclsResponse } from '../../wire/messages/31-delete-acls.ts'
+import { createAclsRequest } from '../../wire/messages/30-create-acls.ts'
+import { deleteAclsRequest } from '../../wire/messages/31-delete-acls.ts'
 import {
   createDelegationTokenRequest,
   createDelegationTokenResponse,
@@ -44,11 +45,11 @@ import type { OperationOf } from './apis.ts'
 export const describeAcls: OperationOf<typeof describeAclsRequest, typeof describeAclsResponse> =
   operation(describeAclsRequest, describeAclsResponse)
 /** CreateAcls. */
-export const createAcls: OperationOf<typeof createAclsRequest, typeof createAclsResponse> =
-  operation(createAclsRequest, createAclsResponse)
+export const createAcls: OperationOf<typeof createAclsRequest, typeof createdAclsResponse> =
+  operation(createAclsRequest, createdAclsResponse)
 /** DeleteAcls. */
-export const deleteAcls: OperationOf<typeof deleteAclsRequest, typeof deleteAclsResponse> =
-  operation(deleteAclsRequest, deleteAclsResponse)
+export const deleteAcls: OperationOf<typeof deleteAclsRequest, typeof deletedAclsResponse> =
+  operation(deleteAclsRequest, deletedAclsResponse)
 /** CreateDelegationToken. */
 export const createDelegationToken: OperationOf<
   typeof createDelegationTokenRequest,

@@ -13,7 +13,7 @@ export interface SecurityRoutes {
   'POST /v1/admin/roles': { body: RoleMember & { readonly isMember: boolean } }
   'GET /v1/admin/acls': { query: AclQuery; response: Listed<Rule> }
   'POST /v1/admin/acls': { body: Rules }
-  'POST /v1/admin/acls/delete': { body: Rules; response: { readonly deleted: number } }
+  'POST /v1/admin/acls/delete': { body: Rules; response: Reach & { readonly deleted: number } }
   'GET /v1/admin/quotas': { query: Listing; response: Listed<EntityQuotas> }
   'POST /v1/admin/quotas': { body: EntityQuotas<number | null> }
   'GET /v1/admin/audit': { query: AuditQuery; response: AuditPage }
@@ -68,7 +68,7 @@ export interface AccessResult extends Reach {
   readonly isUnknown: boolean
 }
 
-/** The brokers that may not enforce the revocations yet: they are down or isolated. */
+/** The brokers that may not enforce a loss of access yet: they are down or isolated. */
 export interface Reach {
   readonly unconfirmed: readonly number[]
 }

@@ -197,7 +197,7 @@ test('ACLs are filtered, paged and deleted exactly', async () => {
   expect((await list('resource=t1000')).items).toEqual([prefix])
   expect((await list('permission=Deny&resourceType=Topic')).items).toEqual([all])
   const deleted = await door(ADMIN, 'POST /v1/admin/acls/delete', { acls: [all, useless] })
-  expect(await jsonOf(deleted)).toEqual({ deleted: 1 })
+  expect(await jsonOf(deleted)).toEqual({ deleted: 1, unconfirmed: [] })
   expect((await list('resource=t100')).items).toEqual([acls[0], prefix])
   expect(await send('POST /v1/admin/acls/delete', { acls: [rule({ operation: 'Any' })] })).toBe(400)
 })

@@ -2,8 +2,10 @@
 import { holdsOf } from '../../../src/cluster/holds.ts'
 import { encodeValues } from '../../../src/cluster/member/forward/plain-data.ts'
 import { pushOf } from '../../../src/cluster/pushes.ts'
+import { alterRoles, createAcls, deleteAcls } from '../../../src/manage/client/security-apis.ts'
 import { alterUserScramCredentials } from '../../../src/manage/client/security-apis.ts'
 import { expireDelegationToken } from '../../../src/manage/client/security-apis.ts'
+import { wireFilter } from '../../../src/security/acl/acl.ts'
 import { anonymousIdentity } from '../../../src/security/identity.ts'
 import { Api } from '../../broker/authorization/secured.ts'
 import { controllerOf, followerOf } from '../../cluster/member/support.ts'
@@ -112,16 +114,29 @@ export const lateRequestDrill = (seed: number): Promise<void> =>
     check(await heir.isServed(), 'INV-132: an admission ends a valid connection')
   })
 
-/** INV-132: a revocation names a broker that answers its peers, but lacks the metadata. */
+/** INV-132: a loss of access names a broker that answers its peers, but lacks the metadata. */
 export const laggardDrill = (seed: number): Promise<void> =>
-  SimCluster.run({ seed, settings: sasl }, async (cluster) => {
+  SimCluster.run({ seed, settings: (id) => ({ ...sasl(id), ...GUARDED }) }, async (cluster) => {
     const [controller, via] = [controllerOf(cluster), followerOf(cluster)]
     const away = cluster.machine(6 - controller.id - via.id)
     const admin = await logIn(cluster, listed('admin'), via.id)
     const { hmac } = succeeded(await admin.call(Api.createDelegationToken, {}))
     await admin.call(Api.alterUserScramCredentials, { upsertions: [await upsertion(as('bob'))] })
     const deletions = [{ name: 'bob', mechanism: 1 }]
+    const acl = {
+      resourceType: 2,
+      resourceName: 't',
+      principal: 'User:cy',
+      host: '*',
+      operation: 3,
+    }
+    const creations = [{ ...acl, resourcePatternType: 3, permissionType: 2 }]
+    const filters = [wireFilter({ ...acl, patternType: 3, permission: 2 })]
+    const changes = [{ role: 'banned', principal: 'User:cy', isMember: true }]
     for (const end of [
+      () => admin.call(createAcls, { creations }),
+      () => admin.call(deleteAcls, { filters }),
+      () => admin.call(alterRoles, { changes }),
       () => admin.call(Api.alterAccess, { action: 'revoke', subject: 'User:ann' }),
       () => admin.call(expireDelegationToken, { hmac, expiryTimePeriodMs: -1 }),
       () => admin.call(alterUserScramCredentials, { deletions }),
@@ -132,6 +147,8 @@ export const laggardDrill = (seed: number): Promise<void> =>
       cluster.heal()
       await cluster.sleep(10_000)
     }
+    const { length } = cluster.logged('change of access not confirmed')
+    check(length === 6, "INV-132: the log does not tell the users of Kafka's tools")
   })
 
 /** INV-132: no change that waits in a cut-off broker lands after the end of its login. */

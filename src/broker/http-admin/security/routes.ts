@@ -127,7 +127,8 @@ export const SECURITY: Area<SecurityRoutes> = {
       await demandUser(call, name, true)
       if (userPrincipal(name) === call.access.identity.principal)
         throw invalid('You cannot delete yourself. Log in as another administrator.')
-      succeeded(await call.admin.users.replace(name, []))
+      const { unconfirmed = [] } = succeeded(await call.admin.users.replace(name, []))
+      return { unconfirmed }
     },
     'GET /v1/admin/revocations': (call) =>
       listed(
@@ -145,7 +146,9 @@ export const SECURITY: Area<SecurityRoutes> = {
         ({ role, principal }) => ({ role, principal }),
       ),
     'POST /v1/admin/roles': async ({ admin, body }) => {
-      succeeded((await admin.acls.alterRoles([body]))[0])
+      const { results, unconfirmed } = await admin.acls.alterRoles([body])
+      succeeded(results[0])
+      return { unconfirmed }
     },
     'GET /v1/admin/acls': (call) =>
       listed(call, call.admin.acls.list(filterOf(call.query)), aclOrder, ruleOf),
@@ -157,11 +160,13 @@ export const SECURITY: Area<SecurityRoutes> = {
         const fault = aclFault(acl) ?? whyUnmatchable(acl)
         if (fault !== null) throw invalid(fault)
       }
-      for (const outcome of await call.admin.acls.create(acls)) succeeded(outcome)
+      const { results, unconfirmed } = await call.admin.acls.create(acls)
+      for (const outcome of results) succeeded(outcome)
+      return { unconfirmed }
     },
     'POST /v1/admin/acls/delete': async ({ admin, body }) => {
-      const outcomes = await admin.acls.delete(body.acls.map(aclOf))
-      return { deleted: outcomes.flatMap((outcome) => succeeded(outcome).acls).length }
+      const { results, unconfirmed } = await admin.acls.delete(body.acls.map(aclOf))
+      return { deleted: results.flatMap((outcome) => succeeded(outcome).acls).length, unconfirmed }
     },
     'GET /v1/admin/quotas': (call) =>
       listed(

@@ -17,6 +17,7 @@ import {
 } from '../../../security/acl/acl.ts'
 import type { Acl, AclFilter } from '../../../security/acl/acl.ts'
 import { aclText, nameOf } from '../../../security/acl/names.ts'
+import { reachWarning } from '../../../manage/client/admin/access.ts'
 import type { Client } from '../../../manage/client/client.ts'
 import { check } from '../../../manage/client/retry.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../../manage/client/security-apis.ts'
@@ -77,9 +78,10 @@ async function create(io: Io, flags: Flags): Promise<void> {
       resourcePatternType: acl.patternType,
       permissionType: acl.permission,
     }))
-    const { results } = await client.callAny(createAcls, { creations })
+    const { results, ...reach } = await client.callAny(createAcls, { creations })
     const created = acls.filter((_, at) => results[at]?.errorCode === ErrorCode.NONE)
     if (created.length > 0) await printAcls(io, flags, created)
+    await io.err.write(reachWarning(reach))
     for (const [at, acl] of acls.entries()) {
       const { errorCode = ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage } = results[at] ?? {}
       check(errorCode, `Cannot create '${aclText(acl)}'`, errorMessage)
@@ -124,7 +126,7 @@ async function remove(io: Io, flags: Flags): Promise<void> {
   if (!flags.force && filters.some((one) => one.principal === null || one.resourceName === null)) {
     throw new UsageError('Name a principal and a resource, or check with --dry-run and add --force')
   }
-  const { filterResults } = await withClient(flags, io, (client) =>
+  const { filterResults, ...reach } = await withClient(flags, io, (client) =>
     client.callAny(deleteAcls, { filters: filters.map(wireFilter) }),
   )
   const matches = filterResults.flatMap(({ matchingAcls }) => matchingAcls)
@@ -132,6 +134,7 @@ async function remove(io: Io, flags: Flags): Promise<void> {
     .filter(({ errorCode }) => errorCode === ErrorCode.NONE)
     .map((acl) => ({ ...acl, permission: acl.permissionType }))
   if (deleted.length > 0) await printAcls(io, flags, deleted)
+  await io.err.write(reachWarning(reach))
   for (const { errorCode, errorMessage } of [...filterResults, ...matches]) {
     check(errorCode, 'Cannot delete ACLs', errorMessage)
   }

@@ -2,6 +2,7 @@
 // principal `Role:NAME`, and the `acl` commands manage its rights.
 import { Command } from 'commander'
 import { ROLE_PREFIX } from '../../../security/acl/acl.ts'
+import { reachWarning } from '../../../manage/client/admin/access.ts'
 import type { Client } from '../../../manage/client/client.ts'
 import { check } from '../../../manage/client/retry.ts'
 import { alterRoles, describeRoles } from '../../../manage/client/security-apis.ts'
@@ -38,11 +39,12 @@ function changeCommand(io: Io, verb: 'assign' | 'unassign'): Command {
         }
         for (const user of users) {
           const changes = [{ role, principal: user, isMember }]
-          const { results } = await client.callAny(alterRoles, { changes })
+          const { results, ...reach } = await client.callAny(alterRoles, { changes })
           const change = `${user} ${isMember ? 'to' : 'from'} role ${role}`
           for (const one of results)
             check(one.errorCode, `Cannot ${verb} ${change}`, one.errorMessage)
           await printStatus(io, false, `${verb}ed ${change}`)
+          await io.err.write(reachWarning(reach))
         }
       })
     })

@@ -1,9 +1,11 @@
 // Reads and writes ACLs, the members of roles, and quotas.
 import { ErrorCode } from '../../../base/error-codes.ts'
+import type { Reach } from '../../../ports/admin/security.ts'
 import { aclKey, Operation, PatternType, Permission } from '../../../security/acl/acl.ts'
 import { ResourceType, wireFilter, type Acl } from '../../../security/acl/acl.ts'
 import { aclText } from '../../../security/acl/names.ts'
 import type { EntityData } from '../../../wire/messages/48-describe-client-quotas.ts'
+import { reachProblem } from '../../client/admin/access.ts'
 import { check } from '../../client/retry.ts'
 import * as apis from '../../client/security-apis.ts'
 import {
@@ -44,6 +46,17 @@ async function needAuthorizer(run: Run, changes: readonly Change[]): Promise<voi
     run.fail(change, `the brokers enforce no ACLs; ${remedy}`)
 }
 
+/** Warns once for a batch that some brokers may lack. Returns the response. */
+function reached<Response extends Reach>(
+  run: Run,
+  [first]: readonly Change[],
+  response: Response,
+): Response {
+  const problem = reachProblem(response)
+  if (problem !== '' && first !== undefined) run.warn?.(first, problem)
+  return response
+}
+
 /** Single ACLs. */
 export const acls: Driver = {
   label: (name) => aclText(aclOf(name)),
@@ -70,11 +83,12 @@ export const acls: Driver = {
         const acl = aclOf(name)
         return { ...acl, resourcePatternType: acl.patternType, permissionType: acl.permission }
       })
-      return (await run.client.callAny(apis.createAcls, { creations })).results
+      return reached(run, batch, await run.client.callAny(apis.createAcls, { creations })).results
     })
     await send(run, removed, async (batch) => {
       const filters = batch.map(({ name }) => wireFilter(aclOf(name)))
-      const { filterResults } = await run.client.callAny(apis.deleteAcls, { filters })
+      const response = await run.client.callAny(apis.deleteAcls, { filters })
+      const { filterResults } = reached(run, batch, response)
       return filterResults.map((one) => one.matchingAcls.find((acl) => acl.errorCode) ?? one)
     })
   },
@@ -101,7 +115,7 @@ export const members: Driver = {
         const [role, principal] = memberOf(name)
         return { role, principal, isMember: item !== undefined }
       })
-      return (await run.client.callAny(apis.alterRoles, { changes })).results
+      return reached(run, batch, await run.client.callAny(apis.alterRoles, { changes })).results
     }),
 }
 
