@@ -40,7 +40,7 @@ import { coordinatorLog, type CoordinatorLogDeps } from './coordinator-log.ts'
 import { FreshImage } from './fresh-image.ts'
 import * as methods from './methods.ts'
 import { replacedTopic, unknownTopic, type Target } from './partition-lookup.ts'
-import { Reads, type Probed } from './reads.ts'
+import { Reads, type LogBatches, type Probed } from './reads.ts'
 import { Router, type Operation } from './router.ts'
 import { Waits } from './waits.ts'
 
@@ -188,7 +188,7 @@ export class ClusterLog {
   }
 
   /** Reads at `call.isolation`. To follow a partition, read from `nextOffset` with a `waitMs`. */
-  async read(place: Target | Place, request: ReadRequest, call: Call = {}): Promise<Batches> {
+  async read(place: Target | Place, request: ReadRequest, call: Call = {}): Promise<LogBatches> {
     const waitEndMs = this.#after(request.waitMs)
     const timed = { ...call, deadlineMs: call.deadlineMs ?? waitEndMs + QUERY_TIMEOUT_MS }
     const rest = (): ReadRequest => {

@@ -74,6 +74,7 @@ export const READ: PeerMethod<
     readonly nextOffset: number
     readonly batches: Uint8Array
     readonly leaderEpoch?: number
+    readonly abortedStarts?: readonly number[]
   }
 > = peerMethod(
   ['ForwardRead', 61, 'forward'],
@@ -88,7 +89,13 @@ export const READ: PeerMethod<
     LEADER_EPOCH,
     ['end', 'int64', { tag: 3 }],
   ],
-  [...RANGE, ['nextOffset', 'int64'], ['batches', 'bytes'], LEADER_EPOCH],
+  [
+    ...RANGE,
+    ['nextOffset', 'int64'],
+    ['batches', 'bytes'],
+    LEADER_EPOCH,
+    ['abortedStarts', '[]int64', { tag: 3 }],
+  ],
 )
 
 /** Forwards `ClusterLog.bounds`. `localStart` is 0 if all records are on the leader's disk. */

@@ -41,8 +41,14 @@ const INDEX_WAIT_MS = 2_000
 /** A leader, or the view of a follower. */
 type Readable = Pick<Partition, 'offsets' | 'log' | 'tier' | 'read' | 'countFetched'>
 
-/** The result of a read. A probe that has found records names the leader's epoch. */
-export type Probed = Batches & { readonly leaderEpoch?: number }
+/** The result of a read. */
+export interface LogBatches extends Batches {
+  /** The first offsets of the aborted transactions that began before the read and reach into it. */
+  readonly abortedStarts?: readonly number[]
+}
+
+/** A probe that has found records names the leader's epoch. */
+export type Probed = LogBatches & { readonly leaderEpoch?: number }
 
 /** Dependencies of Reads. */
 export interface ReadsDeps {
@@ -109,7 +115,7 @@ export class Reads {
   }
 
   /** Reads from a follower once it has all that the probe has seen. Throws `retry` if it lags. */
-  async follow(of: Target, request: ReadRequest & ReadStep, call: Call): Promise<Batches> {
+  async follow(of: Target, request: ReadRequest & ReadStep, call: Call): Promise<Probed> {
     const { partitions, clock, waits } = this.#deps
     const untilMs = clock.monotonicMs() + FOLLOWER_WAIT_MS
     while (clock.monotonicMs() < untilMs) {
@@ -181,7 +187,7 @@ export class Reads {
     from: Offset,
     bytesMax: number,
     call: Call,
-  ): Promise<Batches | null> {
+  ): Promise<LogBatches | null> {
     const { memory, metrics, waits } = this.#deps
     const { signal } = call
     const reserved = await this.#reserve(bytesMax, signal)
@@ -217,7 +223,9 @@ export class Reads {
     }
     const whole = wholeBatches(read.parts)
     const parts = aborted === null ? whole : committedBatches(whole, aborted)
-    return { ...boundsOf(replica, call), parts, nextOffset, release }
+    const batches = { ...boundsOf(replica, call), parts, nextOffset, release }
+    const starts = aborted?.flatMap(({ firstOffset }) => (firstOffset < from ? firstOffset : []))
+    return starts?.length ? { ...batches, abortedStarts: starts } : batches
   }
 
   /** Reads from the archive within the caller's deadline. */

@@ -6,8 +6,9 @@ import { TIERED, coldCopy, withLine } from '../diskless/lines.ts'
 import { configure, type Fixture } from '../diskless/support.ts'
 import type { Line } from '../../simulator/histories/line.ts'
 import { tableProblems } from '../../simulator/histories/services.ts'
+import { Producer } from '../transactions/producer.ts'
 import { EAGER } from './lake.ts'
-import { rowsOfFile } from './support.ts'
+import { peeking, rowsOfFile, rowsOfTable } from './support.ts'
 
 const UNTIERED = { ...EAGER, 'storage.mode': 'disk' }
 const LAGGING = { ...TIERED, ...EAGER, 'tier.upload.max.lag.ms': '600000' }
@@ -41,6 +42,30 @@ test.each([0, 2, 3])('A snapshot gives the table its %i records in place of 2 ot
     expect(await settle(copy, site)).toEqual(['other1', 'other2'])
     expect(copy.cluster.logged('has records that the log has lost')).toHaveLength(1)
   }),
+)
+
+test.each([[[]], [['other']]])(
+  'A table drops a transaction whose commit a snapshot lacks; later records: %j',
+  (later) =>
+    withLine({ configs: LAGGING }, async (line, site) => {
+      await produce(line, site, 'both')
+      await line.stop()
+      await line.start()
+      const producer = new Producer(line.cluster, 'shop', 2)
+      await producer.init(10_000)
+      await producer.send(site.topic, 'undone')
+      await produce(line, site, 'plain')
+      const copy = line.fork()
+      await producer.end(true)
+      await produce(line, site, ...later)
+      line.kill()
+      await copy.start([line])
+      await produce(copy, site, 'own')
+      await copy.cluster.sleep(30_000)
+      const rows = await rowsOfTable(peeking(site.cluster.bucket), site.topic.topicId)
+      expect(rows.map((row) => row['value']).sort()).toEqual(['both', 'own', 'plain'])
+      expect(copy.cluster.logged('has records that the log has lost')).not.toEqual([])
+    }),
 )
 
 test('An adoption sets aside the rows that the archive lacks, and no others', () =>

@@ -26,7 +26,7 @@ const TOPICS_MAX = 4
 const SET_ASIDE = 'sets aside the rows that the archive lacks, and reads those offsets again'
 
 /** The offsets from which a table's rows may be those of another history. */
-type Departure = Pick<Rollback, 'ends' | 'stables'>
+export type Departure = Pick<Rollback, 'ends' | 'stables'>
 
 /** Adds a departure to the rollback that precedes the tables' next row. Throws `retry`. */
 export function requestRollback(

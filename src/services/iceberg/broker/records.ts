@@ -33,6 +33,8 @@ export interface Read extends Slice {
   readonly epoch: number
   /** The end of its last offsets whose records compaction has removed, or 0. */
   readonly holeEnd: number
+  /** See `LogBatches`. */
+  readonly abortedStarts: readonly number[]
 }
 
 /** The place of a table in each partition. */
@@ -197,7 +199,8 @@ export class TopicRecords {
       }
       const span = { from: request.from, to }
       const holeEnd = holeEndOf(batches, span) && (await this.#compactedEnd(partition, span))
-      reads.push({ partition, ...span, batches, epoch, holeEnd })
+      const { abortedStarts = [] } = read
+      reads.push({ partition, ...span, batches, epoch, holeEnd, abortedStarts })
       epochs[partition] = epoch
       bytes += batches.length
       next[partition] = to

@@ -28,10 +28,10 @@ import type { Progress } from './compaction.ts'
 import { Comparison, SPOILT } from './comparison.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
-import { requestRollback } from './departure.ts'
-import { lostRow } from './loss.ts'
+import { requestRollback, type Departure } from './departure.ts'
+import { abortedRows, lostRow } from './loss.ts'
 import { Placement } from './placement.ts'
-import { PASS_BYTES, TopicRecords } from './records.ts'
+import { PASS_BYTES, TopicRecords, type Read } from './records.ts'
 import { Upkeep } from './upkeep.ts'
 
 /** The pause before a stopped rebuild checks whether the cause is gone. */
@@ -219,7 +219,7 @@ export class TableTask {
     if (writer.isBroken && this.#arrivals.isWaiting) return ARRIVAL_MS
     if (isDue && !writer.isBroken) {
       await this.#review(writer)
-      await this.#append(writer, startMs)
+      await this.#append(writer, writerDeps, startMs)
     }
     // The next round does the rollback that this pass has requested.
     if (member.image().property(icebergRollback(this.#topicId)) !== undefined) return rewriteMs || 1
@@ -274,7 +274,7 @@ export class TableTask {
     }
     await writer.stage(id)
     await records.survey(topic)
-    const isComplete = await this.#pass(writer, 'staged', records, mayLose ? undefined : keepsRows)
+    const isComplete = await this.#pass(writer, place, 'staged', mayLose ? undefined : keepsRows)
     if ((this.#stopped as object | null) !== null) return
     const tables = must(writer.staged, 'A rebuild has begun')
     const staged = nextOffsetsOf(tables.topics.metadata)
@@ -380,11 +380,12 @@ export class TableTask {
   /** Commits one pass over the surveyed records, and returns whether it has reached their end. */
   async #pass(
     writer: TableWriter,
+    place: Place,
     side: Side,
-    records: TopicRecords,
     accepts?: (refusals: readonly Refusal[]) => Promise<boolean>,
   ): Promise<boolean> {
     const { jobs, rows } = this.#deps
+    const records = side === 'tables' ? this.#records : this.#stagedRecords
     const tables = must(writer[side], 'A rebuild has begun')
     const { metadata } = tables.topics
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
@@ -402,6 +403,7 @@ export class TableTask {
       const limits = repeats ? again : arrived
       const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
+      if (await this.#aborts(tables, place, reads)) return false
       const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
       if ((await accepts?.(converted.refusals)) === false) return false
       const { files, deadLetters, columns, stop } = converted
@@ -440,21 +442,38 @@ export class TableTask {
       next < (tableEnds[at] ?? 0) ? next : Number.MAX_SAFE_INTEGER,
     )
     if (!TABLES.some((name) => tables[name].files.some((file) => reaches(file, ends)))) return false
+    await this.#goBack(tableEnds, { ends, stables: ends })
+    return true
+  }
+
+  /** Requests a rollback if the tables have rows of a transaction that `reads` show as aborted. */
+  async #aborts(tables: Tables, place: Place, reads: readonly Read[]): Promise<boolean> {
+    const aborted = await abortedRows(reads, tables, place, this.#deps.ports.icebergJobs)
+    if (aborted.length === 0) return false
+    const tableEnds = nextOffsetsOf(tables.topics.metadata)
+    const ends = tableEnds.map(() => Number.MAX_SAFE_INTEGER)
+    const stables = [...ends]
+    for (const { partition, offset } of aborted)
+      stables[partition] = Math.min(offset, stables[partition] ?? offset)
+    await this.#goBack(tableEnds, { ends, stables })
+    return true
+  }
+
+  async #goBack(tableEnds: readonly number[], departure: Departure): Promise<void> {
     const { log, ports } = this.#deps
-    await requestRollback(this.#deps, this.#topicId, { ends, stables: ends })
-    for (const [partition, firstLost] of ends.entries()) {
+    await requestRollback(this.#deps, this.#topicId, departure)
+    for (const [partition, firstLost] of departure.stables.entries()) {
       const tableEnd = tableEnds[partition] ?? 0
       const fields = { ...this.#fields, partition, tableEnd, firstLost }
       if (firstLost < tableEnd)
         ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
     }
     await log.fresh.catchUp()
-    return true
   }
 
   /** Adds records that the survey at `surveyMs` has seen. */
-  async #append(writer: TableWriter, surveyMs: number): Promise<void> {
-    if (!(await this.#pass(writer, 'tables', this.#records)) || this.#arrivals.isWaiting) return
+  async #append(writer: TableWriter, place: Place, surveyMs: number): Promise<void> {
+    if (!(await this.#pass(writer, place, 'tables')) || this.#arrivals.isWaiting) return
     const startMs = this.#arrivals.take() ?? surveyMs
     if (this.#records.failure === null) this.#currentMs = startMs
     const fillMs = ((startMs - this.#passMs) * PASS_BYTES) / 2 / (this.#readBytes + 1)
