@@ -40,6 +40,13 @@ const object = (properties: object, more = {}) => ({ type: 'object', properties,
 const [text, closed] = [{ type: 'string' }, { additionalProperties: false }]
 const patterned = (properties: object) =>
   object(properties, { ...closed, patternProperties: { '^x': text } })
+const sealed = (base: object) => ({
+  $schema: 'https://json-schema.org/draft/2020-12/schema',
+  allOf: [base],
+  unevaluatedProperties: false,
+  unevaluatedItems: false,
+})
+const [A, B] = [object({ a: text }), object({ b: text })]
 const list = (type: string) => object({ v: { type }, next: { $ref: '#' } })
 const proto = (body: string, syntax = 3) => `syntax = "proto${syntax}"; message M { ${body} }`
 
@@ -80,6 +87,12 @@ describe('a new schema reads old data, or the reason names the field', () => {
     ['JSON', { anyOf: [{ type: 'null' }, text] }, text, 'can be null'],
     ['JSON', { enum: ['a', 1] }, { enum: [1, 'b', 'a'] }, ''],
     ['JSON', { enum: ['a', 'b'] }, { const: 'a' }, 'can be "b" in old'],
+    ['JSON', { const: 'a' }, { const: 'a', enum: ['b'] }, 'can be "a" in old'],
+    ['JSON', sealed(object({ a: text })), sealed(object({ a: text, b: text })), ''],
+    ['JSON', sealed(object({ a: text, b: text })), sealed(object({ a: text })), "'b'"],
+    ['JSON', sealed({ anyOf: [A, B] }), sealed({ anyOf: [B, object({}), A] }), ''],
+    ['JSON', sealed({ anyOf: [A, B] }), sealed({ anyOf: [A, object({})] }), "'b'"],
+    ['JSON', sealed({ prefixItems: [text, text] }), sealed({ prefixItems: [text] }), '[1]'],
     ['JSON', { maxLength: 5 }, { maxLength: 4 }, 'has maxLength 5 in old, but has maxLength 4'],
     ['JSON', { exclusiveMinimum: 0 }, { minimum: 0 }, ''],
     ['JSON', { minimum: 0 }, { exclusiveMinimum: 0 }, 'exclusiveMinimum'],

@@ -10,6 +10,7 @@ import { compileSearch } from '../../../../base/regex/search.ts'
 import { Findings, Pairs, pathTo, type Sides } from '../findings.ts'
 import { isObject, keyOf, shown } from '../json-text.ts'
 import { NESTING_MAX, SchemaError } from '../limits.ts'
+import { lostMember } from './evaluated.ts'
 import { JSON_TYPES } from './parse.ts'
 import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
 
@@ -48,8 +49,12 @@ const allowsType = ({ type }: JsonObject, wanted: string): boolean =>
   type === undefined ||
   [type].flat().some((name) => name === wanted || (name === 'number' && wanted === 'integer'))
 
-const valuesOf = (node: JsonObject): unknown[] | undefined =>
-  'const' in node ? [node['const']] : (node['enum'] as unknown[] | undefined)
+function valuesOf(node: JsonObject): unknown[] | undefined {
+  const listed = node['enum'] as unknown[] | undefined
+  if (!('const' in node)) return listed
+  const key = listed && keyOf(node['const'])
+  return listed?.filter((value) => keyOf(value) === key) ?? [node['const']]
+}
 
 const membersOf = (node: JsonObject, key: string) => (node[key] ?? {}) as Record<string, JsonNode>
 const listOf = (value: unknown): JsonNode[] => (Array.isArray(value) ? (value as JsonNode[]) : [])
@@ -248,7 +253,9 @@ class Comparison {
     for (const key of [...(FIXED['any'] ?? []), ...(FIXED[type] ?? [])]) {
       if (!(key in reader) || (key === 'uniqueItems' && reader[key] === false)) continue
       if (key.startsWith('unevaluated') && isPlain(reader)) continue
-      demand(key, (writer) => this.#isSame(reader[key], writer[key]))
+      const isSame = (writer: JsonObject): boolean => this.#isSame(reader[key], writer[key])
+      demand(key, isSame)
+      if (key.startsWith('unevaluated')) this.#evaluated(reader, parts.find(isSame), key, path)
     }
     if ('not' in reader)
       demand('not', (writer) => this.#excludesNoMore(reader['not'], writer['not']))
@@ -295,6 +302,22 @@ class Comparison {
       const ratio = Number(multipleOf) / step
       return Math.abs(ratio - Math.round(ratio)) < 1e-9 * ratio
     })
+  }
+
+  /** Both sides have the same `unevaluated` keyword, so the reader must spare as much from it. */
+  #evaluated(
+    reader: JsonObject,
+    writer: JsonObject | undefined,
+    keyword: string,
+    path: string,
+  ): void {
+    if (writer === undefined || reader[keyword] === true) return
+    const lost = lostMember(reader, writer, {
+      keyword,
+      partsOf: (node) => this.#parts([node]) ?? [],
+      spend: (steps) => this.findings.spend(steps),
+    })
+    if (lost !== undefined) this.#fail(path, `declares ${lost}`, `leaves that to ${keyword}`)
   }
 
   #object(reader: JsonObject, writers: readonly JsonObject[], path: string): void {
