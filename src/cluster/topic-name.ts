@@ -33,6 +33,8 @@ export const REGISTRY_SETTING = 'schema.registry.enable'
 
 /** The property that counts a cluster's restores. Each may have lost schema ids. */
 export const RESTORES_PROPERTY = 'restores'
+/** The property with the millions of schema ids that deleted registries may have issued. */
+export const SPENT_IDS_PROPERTY = 'schemas.spent-ids'
 
 interface Configured {
   readonly name: string

@@ -20,7 +20,13 @@ import {
   type ControllerPolicy,
   type Outcome,
 } from '../decision.ts'
-import { NO_CONFIGS, type ClusterImage, type ConfigMap, type TopicImage } from '../image.ts'
+import {
+  NO_CONFIGS,
+  PROPERTY_OWNER,
+  type ClusterImage,
+  type ConfigMap,
+  type TopicImage,
+} from '../image.ts'
 import type { MetadataRecord } from '../records.ts'
 import {
   AUDIT_READ_ONLY,
@@ -28,9 +34,12 @@ import {
   LEDGER_TOPIC,
   OFFSETS_TOPIC,
   REGISTRY_SETTING,
+  RESTORES_PROPERTY,
   SCHEMAS_TOPIC,
+  SPENT_IDS_PROPERTY,
   TOPIC_ROLES,
   TRANSACTIONS_TOPIC,
+  hasUserRecords,
   isDeadJobsTopic,
   isInternalTopic,
   isRegistryTopic,
@@ -84,8 +93,28 @@ export function withPinnedSettings(
 /** The outcome of an attempt to write, delete or grow the registry's topic. */
 export const REGISTRY_OWNED: Outcome = errorOutcome(
   ErrorCode.INVALID_TOPIC_EXCEPTION,
-  `${SCHEMAS_TOPIC} holds the schema registry; set ${REGISTRY_SETTING}=false to release it.`,
+  `${SCHEMAS_TOPIC} holds the schema registry; set ${REGISTRY_SETTING}=false to release it. ` +
+    'Without it, existing records cannot be decoded, or get the schemas of a later import.',
 )
+
+/** Covers the ids of one registry, and the skips after its accepted losses. */
+const SPENT_MILLIONS = 10
+
+/** Keeps the next registry from the ids of a deleted one, while a topic may have their records. */
+export function spentIdsRecords(image: ClusterImage, topic: TopicImage): MetadataRecord[] {
+  if (topic.name !== SCHEMAS_TOPIC) return []
+  const [spent = 0, restores = 0] = [SPENT_IDS_PROPERTY, RESTORES_PROPERTY].map((name) =>
+    Number(image.property(name) ?? 0),
+  )
+  const isNeeded = [...image.allTopics()].some(
+    ({ id, name }) => id !== topic.id && hasUserRecords(name),
+  )
+  if (!isNeeded && spent === 0) return []
+  const value = isNeeded ? String(spent + restores + SPENT_MILLIONS) : null
+  return [
+    { kind: 'config', owner: 'broker', ownerId: PROPERTY_OWNER, name: SPENT_IDS_PROPERTY, value },
+  ]
+}
 
 /** Returns why a client may not ask for these settings of a topic, or null. */
 export function settingRefusal(name: string, wanted: ConfigMap): Outcome | null {

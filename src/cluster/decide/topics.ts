@@ -16,7 +16,12 @@ import { AUDIT_READ_ONLY, collisionKey, METADATA_TOPIC, validateTopicName } from
 import { firstEpoch, raiseFirstEpoch } from './first-epochs.ts'
 import { gapRemovalRecords } from './gaps.ts'
 import { forkRemovalRecords } from './history.ts'
-import { deadJobsTopicsOf, shapeRefusal, withPinnedSettings } from './internal-topics.ts'
+import {
+  deadJobsTopicsOf,
+  shapeRefusal,
+  spentIdsRecords,
+  withPinnedSettings,
+} from './internal-topics.ts'
 import { movableOf } from './moves/movable.ts'
 import { archiveRemovalRecords } from './removals.ts'
 import { icebergRemovalRecords } from '../iceberg-rules.ts'
@@ -453,6 +458,7 @@ export const deleteTopics = (
       ...archiveRemovalRecords(image, store, topic.id),
       ...unmarkRecords(image, topic.id),
       ...icebergRemovalRecords(image, topic.id),
+      ...(isOfLink === true ? [] : spentIdsRecords(image, topic)),
       ...modeRemovalRecords(image, topic.id),
       ...linkRemovalRecords(image, topic.id),
       ...forkRemovalRecords(image, topic.id),

@@ -41,6 +41,7 @@ import {
   LEDGER_TOPIC,
   TRANSACTIONS_TOPIC,
   isHiddenTopic,
+  SPENT_IDS_PROPERTY,
 } from '../../../cluster/topic-name.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
 import { listItems } from '../../../config/setting.ts'
@@ -53,7 +54,7 @@ const PRODUCER_IDS_SKIPPED = 1_000_000
 /** Mirrors have the producer ids of their sources, which skip 2^32 at each failover. */
 const MIRRORED_IDS_SKIPPED = 2 ** 42
 const RECORDS_PER_PROPOSAL = 500
-const KEPT_PROPERTIES: readonly string[] = [POLICY_PROPERTY, DISTRUST_PROPERTY]
+const KEPT_PROPERTIES: readonly string[] = [POLICY_PROPERTY, DISTRUST_PROPERTY, SPENT_IDS_PROPERTY]
 /** A cluster cannot meet a value above its number of brokers for these settings. */
 const REPLICA_COUNTS: ReadonlySet<string> = new Set([
   'min.insync.replicas',

@@ -12,7 +12,12 @@ import { CONSISTENCY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts
 import { isCopy, roleOf } from '../../../cluster/links/state.ts'
 import { originsOf } from '../../../cluster/links/writers.ts'
 import { historyOf } from '../../../cluster/rewinds.ts'
-import { REGISTRY_SETTING, RESTORES_PROPERTY, SCHEMAS_TOPIC } from '../../../cluster/topic-name.ts'
+import {
+  REGISTRY_SETTING,
+  RESTORES_PROPERTY,
+  SCHEMAS_TOPIC,
+  SPENT_IDS_PROPERTY,
+} from '../../../cluster/topic-name.ts'
 import { isRegistryTopic } from '../../../cluster/topic-name.ts'
 import { COORDINATOR_LIMITS, type StateMachine } from '../../../coordinator/options.ts'
 import { CoordinatorRuntime } from '../../../coordinator/runtime.ts'
@@ -205,7 +210,9 @@ export class SchemaService {
     })
     const leader = () => this.#deps.partitions.byName(SCHEMAS_TOPIC)?.leaders[0]
     const image = () => this.#deps.member.image()
-    const losses = () => Number(image().property(RESTORES_PROPERTY) ?? 0) + unseenSources(image())
+    const count = (name: string): number => Number(image().property(name) ?? 0)
+    const losses = () =>
+      count(RESTORES_PROPERTY) + count(SPENT_IDS_PROPERTY) + unseenSources(image())
     const isMirror = isCopy(roleOf(image(), image().topicByName(SCHEMAS_TOPIC)?.id ?? ''))
     return {
       registry,

@@ -151,11 +151,11 @@ test('brokers forget the ids of a registry whose topic was deleted', () =>
     const { controller } = cluster.machine(1).broker.member
     await controller.deleteTopics([{ name: '_schemas', topicId: null }])
     await cluster.sleep(200)
-    expect(await register(http, 'orders-value', 'string')).toBe(id)
+    const next = await register(http, 'orders-value', 'string')
     expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({
       errorCode: ErrorCode.INVALID_RECORD,
     })
-    expect(await produce(cluster, batchOf([framed(id, 2, 97)]))).toMatchObject({ errorCode: 0 })
+    expect(await produce(cluster, batchOf([framed(next, 2, 97)]))).toMatchObject({ errorCode: 0 })
   }, VALIDATED))
 
 test('known schemas outlast the registry, and unknown ones wait for it', () =>

@@ -142,6 +142,24 @@ test("another registry's topic stays its own until an operator hands it over", (
     expect(await c.client.produce(topic, batch())).toBe(2)
   }))
 
+test.each([true, false])(
+  'the ids of a deleted registry return only without topics: %s',
+  (hasTopic) =>
+    SimCluster.run({ brokers: 1 }, async (c) => {
+      if (hasTopic) await c.client.createTopic('payments')
+      const ids = new Set<number>()
+      for (const name of ['A', 'B', 'C']) {
+        ids.add((await at(c, 1)('POST /subjects/a/versions', avro([], name))).id)
+        await configure(c, { 'schema.registry.enable': 'false' })
+        await c
+          .machine(1)
+          .broker.member.controller.deleteTopics([{ name: '_schemas', topicId: null }])
+        await c.sleep(200)
+      }
+      expect([...ids]).toEqual(hasTopic ? [1, 10_000_001, 20_000_001] : [1])
+    }),
+)
+
 test.each(['archive', 'snapshot', 'none'])('a restore skips the lost ids; saved: %s', (saved) =>
   SimCluster.run(
     { settings: { ...STORE, 'tier.upload.max.lag.ms': saved === 'archive' ? '1000' : '600000' } },
