@@ -132,7 +132,10 @@ test('A rebuild stops before it turns a row into a dead letter, until the loss i
     await lake.acceptLoss()
     await ended()
     expect((await lake.rows()).map(({ a }) => a)).toEqual([2n, 2n])
-    expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([null, 3])
+    expect([await statusOf(cluster), (await lake.rows('dead_letters')).length]).toEqual([
+      'it lacks 3 records that could not be decoded, see dead_letters.clicks',
+      3,
+    ])
   }))
 
 test('A rebuild stops before it loses the rows that compaction has removed', () =>

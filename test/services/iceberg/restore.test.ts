@@ -120,6 +120,28 @@ test('Rows after the stable offset leave a merged file, and the writer adds the 
     expect(await lake.expectLog()).toEqual(['a', 'b', 'c', 'd'])
   }))
 
+test.each(['by default', 'formerly'])(
+  'A rollback sets aside all rows that it removes if the topic is compacted %s',
+  (when) => {
+    const policy = when === 'by default' && { 'log.cleanup.policy': 'compact,delete' }
+    return SimCluster.run({ ...ALONE, settings: { ...ALONE.settings, ...policy } }, async (c) => {
+      const lake = await Lake.create(c, { configs: { ...EAGER, ...TIERED } })
+      await c.client.produce(lake.topic, ['a', 'b', 'c', 'd'])
+      for (const value of policy ? [] : ['compact,delete', 'delete']) {
+        await c.sleep(10_000)
+        expect(await lake.alter({ 'cleanup.policy': value })).toBeNull()
+      }
+      await c.sleep(10_000)
+      const image = c.machine(1).broker.member.image()
+      await c.machine(1).stop()
+      const ports = { ...TOOLS, clock: c.clock, store: c.bucket.connect(), generation: 1 }
+      const endOf = () => ({ stableEnd: 1, archivedEnd: 3 })
+      await restoreTables(ports, image, endOf, () => undefined)
+      expect(await asideOf(lake, 'topics')).toEqual(['b', 'c', 'd'])
+    })
+  },
+)
+
 test('A restore of an earlier moment also removes the transaction that was open then', () =>
   SimCluster.run(
     { ...ALONE, settings: { 'tier.snapshot.interval.ms': '1000' } },

@@ -14,7 +14,7 @@ import { COMMIT_RETRY, RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Semaphore } from '../../../flow/semaphore.ts'
 import type { Counter } from '../../../ports/telemetry.ts'
 import { sumOf } from '../core/format/manifest.ts'
-import { HOLES, columnsOf, epochsOf, holesOf } from '../core/format/metadata.ts'
+import { COMPACTED, HOLES, columnsOf, epochsOf, holesOf } from '../core/format/metadata.ts'
 import { nextOffsetsOf, repeatsOf } from '../core/format/metadata.ts'
 import { TABLES, type TableName } from '../core/head.ts'
 import { reaches, rollBack, type Rollback, type RollbackDeps } from '../core/rollback.ts'
@@ -228,6 +228,7 @@ export class TableTask {
     if (writer.staged === null) this.progress = this.#stopped = this.#comparison = null
     let hasMore = false
     if (!writer.isBroken) {
+      await this.#markCompacted(writer)
       await writer.hint()
       this.#examine(writer, writerDeps)
       if (isPending && writer.rebuilt >= id) await this.#acknowledge(id)
@@ -327,6 +328,20 @@ export class TableTask {
       await writer.commit({ topics: { operation: 'append', added: [], columns } })
   }
 
+  get #isCompacting(): boolean {
+    const configs = this.#deps.member.image().topicById(this.#topicId)?.configs
+    return configs !== undefined && this.#deps.settings.topic(configs).isCompacting
+  }
+
+  /** A rollback cannot tell this from the settings, which may have changed by then. */
+  async #markCompacted(writer: TableWriter): Promise<void> {
+    const { metadata, files } = writer.tables.topics
+    const isEmpty = files.length + writer.tables.dead_letters.files.length === 0
+    if (!this.#isCompacting || isEmpty || COMPACTED in metadata.properties) return
+    const properties = { [COMPACTED]: 'true' }
+    await writer.commit({ topics: { operation: 'append', added: [], properties } })
+  }
+
   #examine(writer: TableWriter, { store }: Place): void {
     const { metadata } = writer.tables.topics
     const reasons = rebuildReasons(columnsOf(metadata))
@@ -339,7 +354,11 @@ export class TableTask {
       this.#deps.ports.telemetry.log('warn', 'an Iceberg table needs a rebuild', fields)
     }
     this.reasons = reasons
-    this.notes = columnNotes(columnsOf(metadata))
+    const letters = sumOf(writer.tables.dead_letters.files, ({ rows }) => rows)
+    const lacks = `it lacks ${letters} record${letters === 1 ? '' : 's'} that could not be decoded`
+    this.notes = columnNotes(columnsOf(metadata)).concat(
+      letters === 0 ? [] : `${lacks}, see dead_letters.${this.name}`,
+    )
     const [holes, starts] = [holesOf(metadata), startsOf(this.#records)]
     const places = holes.flatMap((end, at) =>
       end > (starts[at] ?? 0) ? `offset ${end} of partition ${at}` : [],
@@ -351,14 +370,13 @@ export class TableTask {
 
   /** Does the rollback that the metadata asks for. Repeating it loses no row of the log. */
   async #rollBack(writer: TableWriter, place: Place, mayLose: boolean): Promise<void> {
-    const { member, log, jobs, ports, settings } = this.#deps
-    const configs = member.image().topicById(this.#topicId)?.configs
+    const { member, log, jobs, ports } = this.#deps
     const name = icebergRollback(this.#topicId)
     const text = member.image().property(name)
     if (text === undefined) return
     const deps: RollbackDeps = {
       ...place,
-      isCompacted: configs !== undefined && settings.topic(configs).isCompacting,
+      isCompacted: this.#isCompacting,
       rewrite: (job, views) => ports.icebergJobs.run(job, views),
     }
     const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)

@@ -6,7 +6,7 @@
 // Rows beyond the log's end are first copied to a folder that no sweep touches. A tagged snapshot
 // would also keep all earlier rows, beyond their retention.
 import { icebergPrefix } from '../../../tier/keys.ts'
-import { REPEATS, epochsOf, nextOffsetsOf, repeatsOf } from './format/metadata.ts'
+import { COMPACTED, REPEATS, epochsOf, nextOffsetsOf, repeatsOf } from './format/metadata.ts'
 import { TABLES, damaged, type TableName } from './head.ts'
 import type { BuiltFile } from './parquet/file.ts'
 import type { RewriteJob, Rewritten } from './parquet/rewrite.ts'
@@ -30,7 +30,7 @@ export interface Rollback {
 
 /** Dependencies of `rollBack`. */
 export interface RollbackDeps extends Place {
-  /** Whether the log may lack records below its ends, so that all removed rows are set aside. */
+  /** Whether the topic is compacted now. The table knows if it was before. */
   readonly isCompacted: boolean
   rewrite(job: RewriteJob, views: readonly Uint8Array[]): Rewritten | Promise<Rewritten>
 }
@@ -82,12 +82,14 @@ export async function rollBack(
 ): Promise<number> {
   const changes: Partial<Record<TableName, Change>> = {}
   let rowsAside = 0
+  // A compacted log cannot bring back replaced values, so all removed rows are set aside.
+  const isCompacted = deps.isCompacted || COMPACTED in writer.tables.topics.metadata.properties
   await writer.unstage()
   for (const name of TABLES) {
     const { files, metadata } = writer.tables[name]
     const removed = files.filter((file) => reaches(file, stables))
-    const starts = deps.isCompacted ? stables : ends
-    for (const file of generation > 0 || deps.isCompacted ? removed : []) {
+    const starts = isCompacted ? stables : ends
+    for (const file of generation > 0 || isCompacted ? removed : []) {
       const lost = reaches(file, starts) ? await rowsOf(deps, file, { starts }) : null
       if (lost === null) continue
       const fileName = file.path.substring(file.path.lastIndexOf('/'))

@@ -24,7 +24,7 @@ import { deleteKeys, listUnordered } from '../../../tier/bucket/bulk-operations.
 import { icebergPrefix } from '../../../tier/keys.ts'
 import { DEAD_LETTER_COLUMNS, FIRST_COLUMNS } from './format/columns.ts'
 import { columnsOf, emptyMetadata, holding, metadataText, readableOf } from './format/metadata.ts'
-import { HOLES, epochsOf, withoutExpired, type Metadata } from './format/metadata.ts'
+import { COMPACTED, HOLES, epochsOf, withoutExpired, type Metadata } from './format/metadata.ts'
 import { TABLES, damaged, decodeHead, encodeHead, icebergHeadKey } from './head.ts'
 import { readCommitted, readMetadata } from './head.ts'
 import type { Head, MetadataFiles, TableName } from './head.ts'
@@ -155,9 +155,11 @@ export class TableWriter {
         const { files, ...place } = await contentsOf(from, topicId, text)
         if (metadata.snapshots.length === 0) continue
         const change = { ...place, epochs: epochsOf(metadata), added: [], streamed: copies(files) }
-        const holes = metadata.properties[HOLES]
+        const kept = Object.entries(metadata.properties).filter(
+          ([key]) => key === HOLES || key === COMPACTED,
+        )
         tables[name] = await tables[name].next(
-          { operation: 'append', ...change, ...(holes && { properties: { [HOLES]: holes } }) },
+          { operation: 'append', ...change, properties: Object.fromEntries(kept) },
           this.#draft(tables[name]),
         )
       }

@@ -62,6 +62,8 @@ const RULES_SNAPSHOT = 'stratalog.rules-snapshot'
 export const REPEATS = 'stratalog.repeat-offsets'
 /** The property with the end of each partition's last hole that the table has found in the log. */
 export const HOLES = 'stratalog.hole-offsets'
+/** The property of a table whose topic has had compaction, and whose log may thus lack its rows. */
+export const COMPACTED = 'stratalog.compacted'
 const HELD = 'stratalog.held-snapshots'
 /** Every commit rewrites all snapshots, and every query reads them. */
 const SNAPSHOTS = { min: 100, max: 1000, lengthMax: 1_000_000 }
