@@ -92,6 +92,7 @@ export function consumeCommand(io: Io, recordTools: NonNullable<Services['record
         target,
         io,
         async (client) => {
+          if (registry) await registry.pairWith(client)
           const starts = await startOffsets(client, plan)
           const ends = plan.untilEnd ? await endOffsets(client, plan, starts) : new Map()
           const options = { topic, starts, ends, isolation: plan.isolation }

@@ -8,6 +8,7 @@ import { FormatError, OperatingError, UsageError } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import { CODECS } from '../../ports/compression.ts'
 import type { RecordHeader } from '../../record/cursor.ts'
+import type { RegistryClient } from '../../services/schemas/commands/lookup.ts'
 import { PayloadError } from '../../services/schemas/core/codec/codec.ts'
 import type { Part } from '../../services/schemas/core/codec/framing.ts'
 import type { Acks } from '../../manage/client/records/partition-sender.ts'
@@ -51,6 +52,7 @@ interface Encode {
   (part: Part, json: Uint8Array, number: number): Uint8Array
   /** Looks up the latest schemas for each chunk, because a pipe can outlive a version. */
   following(input: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>
+  readonly registry: RegistryClient
 }
 
 /** The `produce` command. */
@@ -86,6 +88,7 @@ export function produceCommand(io: Io, recordTools: NonNullable<Services['record
         flags,
         io,
         async (client) => {
+          await encode?.registry.pairWith(client)
           const producer = await Producer.open(client, tools, options)
           await appendInput(io, producer, flags, encode).catch(async (error: unknown) => {
             // The records before a bad one are sent, so that the user knows where to resume.
@@ -136,8 +139,8 @@ async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | 
     keySchema = keyMessage && 'latest',
   } = flags
   if (schema === undefined && keySchema === undefined) return null
-  const { RegistryClient } = await import('../../services/schemas/commands/lookup.ts')
-  const registry = new RegistryClient(flags, io)
+  const lookup = await import('../../services/schemas/commands/lookup.ts')
+  const registry = new lookup.RegistryClient(flags, io)
   const load = async () => ({
     key:
       keySchema === undefined
@@ -162,7 +165,7 @@ async function encoderOf(io: Io, topic: string, flags: Flags): Promise<Encode | 
       yield chunk
     }
   }
-  return Object.assign(encode, { following })
+  return Object.assign(encode, { following, registry })
 }
 
 /** Reads the file or standard input and appends its records to the producer. */

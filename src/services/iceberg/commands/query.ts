@@ -26,7 +26,8 @@ interface Flags extends ClientFlags {
   readonly strict?: boolean
 }
 
-type Origin = Omit<Sources, 'folder' | 'onRead'>
+/** `notes` grows with the doubts about all topics. */
+type Origin = Omit<Sources, 'folder' | 'onRead'> & { readonly notes?: readonly string[] }
 type Tools = Required<Pick<Services, 'tier' | 'recordTools'>>
 
 const NOTES_MAX = 20
@@ -54,7 +55,7 @@ export function queryCommand(io: Io, services: Tools): Command {
         if (statement.tables.size > 0) {
           await withOrigin(io, services, flags, async (origin) => {
             const notes = await createViews(io, engine, statement, origin, refusals)
-            await report(io, notes, flags)
+            await report(io, [...(origin.notes ?? []), ...notes], flags)
           })
         }
         await printResult(io, engine, statement.sql, format).catch((error: unknown) => {
@@ -107,16 +108,23 @@ async function withOrigin(
   const withBrokers = async (store: Origin['store']): Promise<void> => {
     const { brokerLogs } = await import('./sql/broker-logs.ts')
     const tools = await services.recordTools()
-    const connect = async (): Promise<Origin['registry']> =>
-      new (await import('../../schemas/commands/lookup.ts')).RegistryClient(flags, io)
-    const registry: Origin['registry'] = {
-      source: async (key, topic) => (await connect()).source(key, topic),
-      origins: async (topic) => (await connect()).origins(topic),
-      version: async (...call) => (await connect()).version(...call),
-    }
-    await withClient(target, io, (client) =>
-      work({ logs: brokerLogs(client, tools), store, tools, registry }),
-    )
+    await withClient(target, io, (client) => {
+      const notes: string[] = []
+      const open = async (): Promise<Origin['registry']> => {
+        const { RegistryClient } = await import('../../schemas/commands/lookup.ts')
+        const own = new RegistryClient(flags, io)
+        await own.pairWith(client, (text) => notes.push(text))
+        return own
+      }
+      let opening: ReturnType<typeof open> | undefined
+      const connect = () => (opening ??= open())
+      const registry: Origin['registry'] = {
+        source: async (key, topic) => (await connect()).source(key, topic),
+        origins: async (topic) => (await connect()).origins(topic),
+        version: async (...call) => (await connect()).version(...call),
+      }
+      return work({ logs: brokerLogs(client, tools), store, tools, registry, notes })
+    })
   }
   if (flags.store === undefined) return withBrokers(null)
   const { readArchiveOwner, withTier } = await import('../../../cli/commands/tier/archives.ts')

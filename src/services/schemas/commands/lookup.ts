@@ -1,6 +1,7 @@
 // Looks up schemas over the registry's REST API, for the commands that encode or decode records.
 // They do that work themselves, and send and fetch records by Kafka's protocol as always.
 import { OperatingError, asError } from '../../../base/errors.ts'
+import type { Client } from '../../../manage/client/client.ts'
 import type { Fetched } from '../../../manage/client/records/fetcher.ts'
 import { withTable } from '../../../cli/http.ts'
 import type { ListingFlags } from '../../../cli/commands/common.ts'
@@ -62,10 +63,33 @@ export class RegistryClient {
   #origins: Origins | null | undefined
   /** The origins cover the records that were fetched before this time. */
   #originsMs = -Infinity
+  /** The clusters whose ids the registry has, once it has said so. */
+  #known: readonly string[] | undefined
+  #brokers: { readonly clusterId: string; warn(text: string): unknown } | undefined
 
   constructor(flags: ListingFlags, io: Io) {
     this.#flags = flags
     this.#io = io
+  }
+
+  /** Warns once if this is not the registry of the brokers. `--url` can name any cluster. */
+  async pairWith(
+    client: Client,
+    warn = (text: string): unknown => this.#io.err.write(`warning: ${text}\n`),
+  ): Promise<void> {
+    const { clusterId } = await client.metadata([])
+    if (clusterId !== null) this.#brokers = { clusterId, warn }
+    await this.#compare()
+  }
+
+  async #compare(): Promise<void> {
+    const [known, brokers] = [this.#known, this.#brokers]
+    if (!known || !brokers || known.includes('*') || known.includes(brokers.clusterId)) return
+    this.#brokers = undefined
+    await brokers.warn(
+      `the registry at --url is in the cluster ${known[0] ?? ''}, but the brokers are in ` +
+        `${brokers.clusterId}, so a schema id may name another schema there`,
+    )
   }
 
   /** The registry looks in the context of `topic`. */
@@ -108,11 +132,14 @@ export class RegistryClient {
   }
 
   /** Returns null if the registry is an older or another one, which knows no origins. */
-  origins(topic: string): Promise<Origins | null> {
+  async origins(topic: string): Promise<Origins | null> {
     const path = `/schemas/origins?topic=${encodeURIComponent(topic)}`
-    return withTable('', this.#flags, this.#io, ({ transport }) =>
+    const origins = await withTable('', this.#flags, this.#io, ({ transport }) =>
       transport.json<Origins>(path, { signal: this.#io.stopped }).catch(unlessAbsent),
     )
+    this.#known = origins?.known
+    await this.#compare()
+    return origins
   }
 
   /** Returns a version of the subject `TOPIC-value`, by default the latest, or null. */

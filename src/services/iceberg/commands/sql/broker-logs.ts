@@ -15,6 +15,16 @@ import type { Logs, Range } from './logs.ts'
 
 const listSpan = operation(listSpanRequest, listSpanResponse)
 
+/** Returns null without the right to see it. */
+async function settingOf(client: Client, topic: string, name: string): Promise<string | null> {
+  const settings = await topicSettings(client, topic).catch((error: unknown) => {
+    const code = error instanceof KafkaError && error.code
+    if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
+    throw error
+  })
+  return settings.find((one) => one.name === name)?.value ?? null
+}
+
 /** Reads through the brokers. */
 export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
   async topic(name) {
@@ -23,13 +33,9 @@ export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
     return { id: found.topicId, name, partitions: (await client.layout(name)).leaders.length }
   },
   async hasTable({ name }) {
-    const settings = await topicSettings(client, name).catch((error: unknown) => {
-      const code = error instanceof KafkaError && error.code
-      if (code === ErrorCode.TOPIC_AUTHORIZATION_FAILED) return []
-      throw error
-    })
-    return settings.some((one) => one.name === 'iceberg.enable' && /true/i.test(one.value ?? ''))
+    return /true/i.test((await settingOf(client, name, 'iceberg.enable')) ?? '')
   },
+  storeError: ({ name }) => settingOf(client, name, 'tier.error'),
   async range({ name: topic }, partition) {
     const offsetOf = (position: Position): Promise<number> =>
       resolvePosition(client, { topic, partition }, position, 'committed')

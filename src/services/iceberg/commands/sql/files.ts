@@ -277,6 +277,20 @@ class Gatherer implements TopicFiles {
   }
 }
 
+/** Says why a table may have other rows than the brokers' log, as after a start from a backup. */
+async function doubtsOfTable(
+  { logs }: Sources,
+  topic: Topic,
+  table: TableContents,
+): Promise<string[]> {
+  if (logs.storeError === undefined) return []
+  const isAhead = async (next: number, partition: number): Promise<boolean> =>
+    partition >= topic.partitions || next > (await logs.range(topic, partition)).to
+  const ahead = (await Promise.all(table.nextOffsets.map(isAhead))).indexOf(true)
+  const cause = ahead < 0 ? await logs.storeError(topic) : `It is ahead in partition ${ahead}`
+  return cause === null ? [] : [`its Iceberg table may differ from the log. ${cause}`]
+}
+
 /** Reads the table's files and the later records, as far as they may lie within `times`. */
 export async function gatherFiles(
   sources: Sources,
@@ -291,6 +305,7 @@ export async function gatherFiles(
   const tables = store && (await readTables(store, topic.id))
   if (store !== null && tables !== null) {
     const { topics: table, dead_letters: refused } = tables
+    gatherer.notes.push(...(await doubtsOfTable(sources, topic, table)))
     gatherer.columns = table.columns
     gatherer.takesText = table.files.length === 0
     const files = table.files.filter((file) => overlaps(file, times))

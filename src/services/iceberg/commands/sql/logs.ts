@@ -51,6 +51,8 @@ export interface Logs {
   topic(name: string): Promise<Topic | null>
   /** Whether the topic is known to have an Iceberg table in some store. */
   hasTable(topic: Topic): Promise<boolean>
+  /** Returns why the brokers cannot keep the topic's bucket up to date, or null. */
+  storeError?(topic: Topic): Promise<string | null>
   /** Returns a partition's offsets. With `times`, it may start at their first record. */
   range(topic: Topic, partition: number, times?: Times | null): Promise<Range>
   /** With `times`, it may leave out the records of other times. */
