@@ -218,6 +218,30 @@ test.each([1, 3, 5])('A table gets all %i records that reuse the offsets of 3 lo
   }),
 )
 
+test('An aborted transaction that spans a commit of the table is no loss', () =>
+  SimCluster.run({}, async (cluster) => {
+    const lake = await Lake.create(cluster, { partitions: 2, replicas: [[1], [2]], configs: EAGER })
+    const [first, second] = [new Producer(cluster, 'a', 2), new Producer(cluster, 'b', 2)]
+    await Promise.all([first.init(), second.init()])
+    await cluster.client.produce(lake.topic, ['before'], 1)
+    await first.send(lake.topic, 'aborted', [1])
+    await cluster.client.produce(lake.topic, ['between'], 1)
+    await second.send(lake.topic, 'committed', [1])
+    await first.end(false)
+    await cluster.sleep(5000)
+    await second.end(true)
+    await cluster.sleep(5000)
+    expect(await lake.expectLog()).toEqual(['before', 'between', 'committed'])
+    expect(cluster.logged('has records that the log has lost')).toEqual([])
+    // The writer is on another broker than this partition.
+    const place = { topic: lake.topic.name, partition: 1 }
+    const read = await cluster
+      .machine(1)
+      .broker.log.read(place, { from: 3, bytesMax: 1000, waitMs: 0 })
+    read.release()
+    expect(read.abortedStarts).toEqual([1])
+  }))
+
 test('A table sets aside the rows of a declared loss, and crosses the offset gap', () =>
   SimCluster.run({}, async (cluster) => {
     const configs = { ...EAGER, 'unclean.leader.election.enable': 'true' }
