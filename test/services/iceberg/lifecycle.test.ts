@@ -302,6 +302,8 @@ test('A registry that starts anew gives its ids another meaning', () =>
       await registry.alter({ 'schema.registry.enable': 'false' })
       const body = { topicNames: ['_schemas'], timeoutMs: 9000 }
       succeeded((await cluster.client.call(1, Api.deleteTopics, 5, body)).responses[0])
+      // An older controller records no skip, and an import ignores it.
+      await cluster.machine(1).broker.member.controller.setProperty('schemas.spent-ids', '10', null)
     }
     expect(await lake.rows()).toContainEqual(expect.objectContaining({ user: 'user' }))
   }))

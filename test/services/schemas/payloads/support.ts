@@ -41,7 +41,7 @@ export async function register(
 
 /** Returns a payload with the prefix of a small schema id. */
 export const framed = (id: number, ...payload: number[]): Uint8Array =>
-  Uint8Array.of(0, id >> 24, id >> 16, id >> 8, id, ...payload)
+  Uint8Array.of(0, 0, 0, 0, id, ...payload)
 
 /** Builds a batch of values or records. */
 export const batchOf = (

@@ -150,12 +150,14 @@ test('brokers forget the ids of a registry whose topic was deleted', () =>
     await configure(cluster, '_schemas', { 'schema.registry.enable': 'false' })
     const { controller } = cluster.machine(1).broker.member
     await controller.deleteTopics([{ name: '_schemas', topicId: null }])
+    // An older controller records no skip, and an import ignores it.
+    await controller.setProperty('schemas.spent-ids', '10', null)
     await cluster.sleep(200)
-    const next = await register(http, 'orders-value', 'string')
+    expect(await register(http, 'orders-value', 'string')).toBe(id)
     expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({
       errorCode: ErrorCode.INVALID_RECORD,
     })
-    expect(await produce(cluster, batchOf([framed(next, 2, 97)]))).toMatchObject({ errorCode: 0 })
+    expect(await produce(cluster, batchOf([framed(id, 2, 97)]))).toMatchObject({ errorCode: 0 })
   }, VALIDATED))
 
 test('known schemas outlast the registry, and unknown ones wait for it', () =>
