@@ -111,6 +111,20 @@ test('A rebuild needs feature level 4', () =>
     expect(await lake.alter({ 'iceberg.rebuild.id': '1' })).toContain('stratalog.version 4')
   }))
 
+test('A table asks for a rebuild while a double has files of floats', () =>
+  SimCluster.run({ brokers: 1 }, async (cluster) => {
+    const lake = await Lake.create(cluster)
+    for (const source of [avro(['x', 'float']), avro(['x', 'double'])]) {
+      expect(await statusOf(cluster)).toBeNull()
+      await lake.add(serializer(await lake.register(source), source)({ x: 0.1 }))
+      await cluster.sleep(2000)
+    }
+    expect(await statusOf(cluster)).toMatch(/^a float has become a double.*rebuild it/)
+    const ended = await lake.rebuild()
+    await ended()
+    expect(await statusOf(cluster)).toBeNull()
+  }))
+
 test('A rebuild stops before it turns a row into a dead letter, until the loss is accepted', () =>
   SimCluster.run({ brokers: 1 }, async (cluster) => {
     const lake = await Lake.create(cluster)

@@ -69,6 +69,9 @@ export class Inexact extends Error {
 /** What a schema without values gives: its renames, or also its new fields. */
 export type Lesson = 'names' | 'fields'
 
+/** The alias of a table in which older files have floats in a column of doubles. */
+export const HAS_FLOATS = 'has/floats'
+
 /** Every commit rewrites the fields. */
 const FIELDS_LENGTH_MAX = 2_000_000
 /** Java refuses to load a table that has a column with the name of its partition field. */
@@ -121,6 +124,7 @@ class Evolution {
   readonly fields: Record<number, readonly Identity[]>
   lastId: number
   isFenced: boolean
+  widensFloat = false
   #count: number
   readonly #columns: Columns
   readonly #registryId: number
@@ -261,6 +265,7 @@ class Evolution {
       return { type: { type: 'struct', fields: columns }, feed }
     }
     if (typeof form === 'string') {
+      this.widensFloat ||= old === 'float' && form === 'double'
       return { type: primitiveOf(form), feed: { convert: convertOf(source) } }
     }
     if (form.key === undefined) {
@@ -361,7 +366,8 @@ function run(evolution: Evolution, columns: Columns, row: Row): Evolved {
   )
   assert(new Set(added).size === added.length, 'New columns have different ids')
   assert(new Set(after).size === before.size + added.length, 'A table keeps all its columns')
-  return { columns: { ...columns, schema, lastId, fields, isFenced }, feed }
+  const aliases = evolution.widensFloat ? { ...columns.aliases, [HAS_FLOATS]: 1 } : columns.aliases
+  return { columns: { ...columns, schema, lastId, fields, isFenced, aliases }, feed }
 }
 
 /**

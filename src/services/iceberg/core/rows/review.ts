@@ -10,7 +10,7 @@ import {
   idsOf,
 } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
-import { named } from './evolve.ts'
+import { HAS_FLOATS, named } from './evolve.ts'
 import { commonForm, formOf, isSame, itemOf, meaningOf, primitiveOf, type Form } from './forms.ts'
 import { hasLostIds, isSuspect, staleReasons, usedIn } from './history.ts'
 import { columnName, isNumbered, isText, proofsOf } from './identity.ts'
@@ -137,10 +137,14 @@ export function olderRows(columns: Columns): string[] {
   return columns.rules >= AUDITED_RULES || isPlain ? staleReasons(columns) : [old]
 }
 
+/** DuckDB and pyiceberg round a filter's bound to the type of each file. */
+const FLOATS = "a float has become a double, so an engine's filter can miss older rows at its bound"
+
 /** Says why a rebuild would correct or improve a table. Each reason is a clause for an operator. */
 export const rebuildReasons = (columns: Columns): string[] => [
   ...olderRows(columns),
   ...splitFields(columns),
+  ...(HAS_FLOATS in columns.aliases ? [FLOATS] : []),
 ]
 
 /** The prefix of the aliases that name a field in doubt. See plain.ts. */
