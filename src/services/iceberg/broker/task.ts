@@ -14,7 +14,7 @@ import { COMMIT_RETRY, RETRY_MS } from '../../../flow/retry-policies.ts'
 import type { Semaphore } from '../../../flow/semaphore.ts'
 import type { Counter } from '../../../ports/telemetry.ts'
 import { sumOf } from '../core/format/manifest.ts'
-import { HOLES, columnsOf, epochsOf, holesOf } from '../core/format/metadata.ts'
+import { COMPACTED, HOLES, columnsOf, epochsOf, holesOf } from '../core/format/metadata.ts'
 import { nextOffsetsOf, repeatsOf } from '../core/format/metadata.ts'
 import { TABLES, type TableName } from '../core/head.ts'
 import { reaches, rollBack, type Rollback, type RollbackDeps } from '../core/rollback.ts'
@@ -28,10 +28,10 @@ import type { Progress } from './compaction.ts'
 import { Comparison, SPOILT } from './comparison.ts'
 import type { IcebergDeps } from './context.ts'
 import { Converter } from './converter.ts'
-import { requestRollback } from './departure.ts'
-import { lostRow } from './loss.ts'
+import { requestRollback, type Departure } from './departure.ts'
+import { abortedRows, lostRow } from './loss.ts'
 import { Placement } from './placement.ts'
-import { PASS_BYTES, TopicRecords } from './records.ts'
+import { PASS_BYTES, TopicRecords, type Read } from './records.ts'
 import { Upkeep } from './upkeep.ts'
 
 /** The pause before a stopped rebuild checks whether the cause is gone. */
@@ -219,7 +219,7 @@ export class TableTask {
     if (writer.isBroken && this.#arrivals.isWaiting) return ARRIVAL_MS
     if (isDue && !writer.isBroken) {
       await this.#review(writer)
-      await this.#append(writer, startMs)
+      await this.#append(writer, writerDeps, startMs)
     }
     // The next round does the rollback that this pass has requested.
     if (member.image().property(icebergRollback(this.#topicId)) !== undefined) return rewriteMs || 1
@@ -228,6 +228,7 @@ export class TableTask {
     if (writer.staged === null) this.progress = this.#stopped = this.#comparison = null
     let hasMore = false
     if (!writer.isBroken) {
+      await this.#markCompacted(writer)
       await writer.hint()
       this.#examine(writer, writerDeps)
       if (isPending && writer.rebuilt >= id) await this.#acknowledge(id)
@@ -274,7 +275,7 @@ export class TableTask {
     }
     await writer.stage(id)
     await records.survey(topic)
-    const isComplete = await this.#pass(writer, 'staged', records, mayLose ? undefined : keepsRows)
+    const isComplete = await this.#pass(writer, place, 'staged', mayLose ? undefined : keepsRows)
     if ((this.#stopped as object | null) !== null) return
     const tables = must(writer.staged, 'A rebuild has begun')
     const staged = nextOffsetsOf(tables.topics.metadata)
@@ -327,6 +328,20 @@ export class TableTask {
       await writer.commit({ topics: { operation: 'append', added: [], columns } })
   }
 
+  get #isCompacting(): boolean {
+    const configs = this.#deps.member.image().topicById(this.#topicId)?.configs
+    return configs !== undefined && this.#deps.settings.topic(configs).isCompacting
+  }
+
+  /** A rollback cannot tell this from the settings, which may have changed by then. */
+  async #markCompacted(writer: TableWriter): Promise<void> {
+    const { metadata, files } = writer.tables.topics
+    const isEmpty = files.length + writer.tables.dead_letters.files.length === 0
+    if (!this.#isCompacting || isEmpty || COMPACTED in metadata.properties) return
+    const properties = { [COMPACTED]: 'true' }
+    await writer.commit({ topics: { operation: 'append', added: [], properties } })
+  }
+
   #examine(writer: TableWriter, { store }: Place): void {
     const { metadata } = writer.tables.topics
     const reasons = rebuildReasons(columnsOf(metadata))
@@ -339,7 +354,11 @@ export class TableTask {
       this.#deps.ports.telemetry.log('warn', 'an Iceberg table needs a rebuild', fields)
     }
     this.reasons = reasons
-    this.notes = columnNotes(columnsOf(metadata))
+    const letters = sumOf(writer.tables.dead_letters.files, ({ rows }) => rows)
+    const lacks = `it lacks ${letters} record${letters === 1 ? '' : 's'} that could not be decoded`
+    this.notes = columnNotes(columnsOf(metadata)).concat(
+      letters === 0 ? [] : `${lacks}, see dead_letters.${this.name}`,
+    )
     const [holes, starts] = [holesOf(metadata), startsOf(this.#records)]
     const places = holes.flatMap((end, at) =>
       end > (starts[at] ?? 0) ? `offset ${end} of partition ${at}` : [],
@@ -351,14 +370,13 @@ export class TableTask {
 
   /** Does the rollback that the metadata asks for. Repeating it loses no row of the log. */
   async #rollBack(writer: TableWriter, place: Place, mayLose: boolean): Promise<void> {
-    const { member, log, jobs, ports, settings } = this.#deps
-    const configs = member.image().topicById(this.#topicId)?.configs
+    const { member, log, jobs, ports } = this.#deps
     const name = icebergRollback(this.#topicId)
     const text = member.image().property(name)
     if (text === undefined) return
     const deps: RollbackDeps = {
       ...place,
-      isCompacted: configs !== undefined && settings.topic(configs).isCompacting,
+      isCompacted: this.#isCompacting,
       rewrite: (job, views) => ports.icebergJobs.run(job, views),
     }
     const work = (): Promise<number> => rollBack(writer, deps, JSON.parse(text) as Rollback)
@@ -380,11 +398,12 @@ export class TableTask {
   /** Commits one pass over the surveyed records, and returns whether it has reached their end. */
   async #pass(
     writer: TableWriter,
+    place: Place,
     side: Side,
-    records: TopicRecords,
     accepts?: (refusals: readonly Refusal[]) => Promise<boolean>,
   ): Promise<boolean> {
     const { jobs, rows } = this.#deps
+    const records = side === 'tables' ? this.#records : this.#stagedRecords
     const tables = must(writer[side], 'A rebuild has begun')
     const { metadata } = tables.topics
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
@@ -402,6 +421,7 @@ export class TableTask {
       const limits = repeats ? again : arrived
       const { reads, isComplete } = await records.read(positions, limits)
       if (reads.length === 0 && !movesBack) return isComplete
+      if (await this.#aborts(tables, place, reads)) return false
       const converted = await this.#converter.convert(reads, columnsOf(metadata), Boolean(accepts))
       if ((await accepts?.(converted.refusals)) === false) return false
       const { files, deadLetters, columns, stop } = converted
@@ -440,21 +460,38 @@ export class TableTask {
       next < (tableEnds[at] ?? 0) ? next : Number.MAX_SAFE_INTEGER,
     )
     if (!TABLES.some((name) => tables[name].files.some((file) => reaches(file, ends)))) return false
+    await this.#goBack(tableEnds, { ends, stables: ends })
+    return true
+  }
+
+  /** Requests a rollback if the tables have rows of a transaction that `reads` show as aborted. */
+  async #aborts(tables: Tables, place: Place, reads: readonly Read[]): Promise<boolean> {
+    const aborted = await abortedRows(reads, tables, place, this.#deps.ports.icebergJobs)
+    if (aborted.length === 0) return false
+    const tableEnds = nextOffsetsOf(tables.topics.metadata)
+    const ends = tableEnds.map(() => Number.MAX_SAFE_INTEGER)
+    const stables = [...ends]
+    for (const { partition, offset } of aborted)
+      stables[partition] = Math.min(offset, stables[partition] ?? offset)
+    await this.#goBack(tableEnds, { ends, stables })
+    return true
+  }
+
+  async #goBack(tableEnds: readonly number[], departure: Departure): Promise<void> {
     const { log, ports } = this.#deps
-    await requestRollback(this.#deps, this.#topicId, { ends, stables: ends })
-    for (const [partition, firstLost] of ends.entries()) {
+    await requestRollback(this.#deps, this.#topicId, departure)
+    for (const [partition, firstLost] of departure.stables.entries()) {
       const tableEnd = tableEnds[partition] ?? 0
       const fields = { ...this.#fields, partition, tableEnd, firstLost }
       if (firstLost < tableEnd)
         ports.telemetry.log('warn', 'an Iceberg table has records that the log has lost', fields)
     }
     await log.fresh.catchUp()
-    return true
   }
 
   /** Adds records that the survey at `surveyMs` has seen. */
-  async #append(writer: TableWriter, surveyMs: number): Promise<void> {
-    if (!(await this.#pass(writer, 'tables', this.#records)) || this.#arrivals.isWaiting) return
+  async #append(writer: TableWriter, place: Place, surveyMs: number): Promise<void> {
+    if (!(await this.#pass(writer, place, 'tables')) || this.#arrivals.isWaiting) return
     const startMs = this.#arrivals.take() ?? surveyMs
     if (this.#records.failure === null) this.#currentMs = startMs
     const fillMs = ((startMs - this.#passMs) * PASS_BYTES) / 2 / (this.#readBytes + 1)

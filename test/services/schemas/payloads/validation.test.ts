@@ -150,6 +150,8 @@ test('brokers forget the ids of a registry whose topic was deleted', () =>
     await configure(cluster, '_schemas', { 'schema.registry.enable': 'false' })
     const { controller } = cluster.machine(1).broker.member
     await controller.deleteTopics([{ name: '_schemas', topicId: null }])
+    // An older controller records no skip, and an import ignores it.
+    await controller.setProperty('schemas.spent-ids', '10', null)
     await cluster.sleep(200)
     expect(await register(http, 'orders-value', 'string')).toBe(id)
     expect(await produce(cluster, batchOf([framed(id, 2)]))).toMatchObject({
