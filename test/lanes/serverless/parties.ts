@@ -78,13 +78,17 @@ export class Sender {
       const now = new Date()
       const headers = {
         'content-type': 'application/json',
+        // Miniflare closes an idle connection after 5 s without announcing that, and `fetch` keeps
+        // one for 4 s. A stall of a second would break the requests on all of them at once.
+        ...(name === 'worker' && { connection: 'close' }),
         'webhook-id': id,
         'webhook-timestamp': String(Math.floor(now.getTime() / 1000)),
         'webhook-signature': this.#webhook.sign(id, now, body),
       }
       const init = { method: 'POST', headers, body }
       const response = await fetch(`${url}/v1/in/shop`, init).catch((error: unknown) => {
-        if (++this.#broken > this.accepted * BROKEN_SHARE_MAX) throw error
+        if (++this.#broken > this.accepted * BROKEN_SHARE_MAX)
+          throw new Error(`The ${name} has broken a request`, { cause: error })
         return null
       })
       if (response === null) continue
