@@ -62,10 +62,11 @@ export class OtherStores {
     const hint = isHinted ? await readHint(own, topic.name, partition) : null
     const other = (hint?.topicId === topic.id ? hint.elsewhere : null) ?? (await listed(own, topic))
     if (other !== null) {
+      const flag = other === 'main' ? 'that store as --store' : `--mirror ${other}=URL`
       throw new OperatingError(
         'retry',
         `Partition ${partition} of ${topic.name} is archived in the store '${other}', which this ` +
-          `gateway does not read: give it --mirror ${other}=URL, or ask a broker`,
+          `gateway does not read: give it ${flag}, or ask a broker`,
       )
     }
     if (this.#emptyMs.size >= ENTRIES_MAX) this.#emptyMs.clear()

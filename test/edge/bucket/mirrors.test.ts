@@ -347,7 +347,7 @@ describe('a gateway without the store of a topic', () => {
           const response = await http(path)
           expect([response.status, await response.text()]).toEqual([
             503,
-            expect.stringContaining(`--mirror ${store}=URL`),
+            expect.stringContaining(store === 'main' ? 'as --store' : `--mirror ${store}=URL`),
           ])
         }
       }
