@@ -67,6 +67,8 @@ export interface GatewayDeps {
   readonly servesProbes?: boolean
   /** Stores records while no broker is available. If absent, such records are rejected. */
   readonly inbox?: IntakeStore
+  /** Whether a read may serve a topic without a broker's word that it still exists. */
+  readonly isUnconfirmed?: () => boolean
   /** The archive from which read plans are built. If absent, read plans are unavailable. */
   readonly archive?: Archive
   /**

@@ -30,6 +30,7 @@ import { ProduceHandler } from './produce/produce.ts'
 import { checkEscapes } from './query.ts'
 import { withDecoding } from './read/decoding.ts'
 import { ReadHandler } from './read/read.ts'
+import { UNCONFIRMED, markUnconfirmed } from './read/unconfirmed.ts'
 import { mount, type Route } from './route.ts'
 import { accessRoutes } from './routes/access.ts'
 import { archiveRoutes } from './routes/archive.ts'
@@ -64,6 +65,7 @@ const EXPOSED_HEADERS = [
   'stratalog-ranges',
   'stratalog-search-ends',
   'stratalog-cut',
+  UNCONFIRMED,
   'stratalog-context',
   'stratalog-expires',
 ]
@@ -149,6 +151,7 @@ export function createGateway(deps: GatewayDeps): Gateway {
   ]
   const { guard = null } = deps
   if (guard !== null) app.use(keepPrivate)
+  markUnconfirmed(app, deps)
   mount(app, [...routes, ...eventRoutes(deps), ...(deps.internalRoutes ?? [])], guard)
   app.route('/', streamRoutes(deps))
   const signOn = signOnRoutes(deps)

@@ -100,18 +100,18 @@ export function standaloneDeps(options: StandaloneOptions): StandaloneDeps {
   const cluster = enforces ? remoteSecurity({ ...options, ...sources, isolated }) : null
   const guard = (auth ?? cluster) && guardOf(auth, { ...options, cluster })
   const brokers = client && new HttpUpstream(client)
-  const upstream =
-    brokers && archived ? new TieredUpstream({ brokers, archived }, clock) : (brokers ?? archived)
+  const tiered = brokers && archived && new TieredUpstream({ brokers, archived }, clock)
+  const isUnconfirmed = (): boolean => tiered?.isUnconfirmed ?? true
   return {
     ...options,
-    ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox }),
+    ...(bucket && { archive: bucket.archived.archive, inbox: bucket.inbox, isUnconfirmed }),
     ...(guard && { guard }),
     ...(client && { forwarder: client }),
     ...(brokers && {
       readDecoded: (place, request, call) => brokers.read(place, request, call, true),
     }),
     ...(isolated && client && { relay: new Relay(client, archived) }),
-    upstream: upstream ?? throwNoUpstream(),
+    upstream: tiered ?? brokers ?? archived ?? throwNoUpstream(),
     servesProbes: true,
     topology: client?.topology ?? null,
     close: async () => cluster?.close(),

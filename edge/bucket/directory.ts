@@ -50,11 +50,16 @@ interface Listing {
   readonly ids: ReadonlySet<string>
 }
 
+/** Callers cache what a snapshot has said of a name for at most this long. */
+const REMEMBERED_MS = 10_000
+
 /** The topics recorded in a bucket. */
 export class TopicDirectory {
   readonly #ports: BucketPorts
   readonly #limits: DirectoryLimits
   #listing: Listing | null = null
+  /** Monotonic time at which a snapshot last answered for a name. */
+  #answeredMs = -Infinity
   /** The last listing of each store. */
   readonly #known = new Map<Replica, Listing>()
 
@@ -69,16 +74,21 @@ export class TopicDirectory {
     return ageMs > 2 * this.#limits.topicsAgeMsMax
   }
 
+  /** Whether a response may name a topic on the word of a snapshot, which can lack a deletion. */
+  get isInUse(): boolean {
+    return this.#ports.clock.monotonicMs() - this.#answeredMs < REMEMBERED_MS
+  }
+
   /** Returns all non-internal topics, sorted by name. Throws `retry` if no snapshot exists yet. */
   async all(call: ArchiveCall = {}): Promise<readonly TopicInfo[]> {
-    return [...(await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.values()]
+    return [...(await this.#answer(this.#limits.topicsAgeMsMax, call)).topics.values()]
   }
 
   /** Returns the topic or null. A topic with fewer than `partitionsMin` partitions is a miss. */
   async find(name: string, partitionsMin = 0, call: ArchiveCall = {}): Promise<TopicInfo | null> {
-    const cached = (await this.#freshListing(this.#limits.topicsAgeMsMax, call)).topics.get(name)
+    const cached = (await this.#answer(this.#limits.topicsAgeMsMax, call)).topics.get(name)
     if (cached !== undefined && cached.partitions >= partitionsMin) return cached
-    return (await this.#freshListing(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
+    return (await this.#answer(this.#limits.topicsAgeMsMin, call)).topics.get(name) ?? null
   }
 
   /**
@@ -91,7 +101,7 @@ export class TopicDirectory {
     knownMs: number,
     call: ArchiveCall,
   ): Promise<TopicInfo | null> {
-    const { topics, policy, stores } = await this.#freshListing(this.#limits.topicsAgeMsMin, call)
+    const { topics, policy, stores } = await this.#answer(this.#limits.topicsAgeMsMin, call)
     if (policy.madeMs <= knownMs) return known
     const found = topics.get(name) ?? null
     if (!known || found?.id !== known.id) return found
@@ -116,6 +126,12 @@ export class TopicDirectory {
       'corrupt',
       `Cannot read the access rules: ${damaged.join()} is damaged`,
     )
+  }
+
+  async #answer(ageMsMax: number, call: ArchiveCall): Promise<Listing> {
+    const listing = await this.#freshListing(ageMsMax, call)
+    this.#answeredMs = this.#ports.clock.monotonicMs()
+    return listing
   }
 
   async #freshListing(ageMsMax: number, call: ArchiveCall): Promise<Listing> {

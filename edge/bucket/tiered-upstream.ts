@@ -87,6 +87,11 @@ export class TieredUpstream implements Upstream {
     this.#names = new Cache({ entriesMax: this.#limits.namesMax })
   }
 
+  /** Implements `GatewayDeps.isUnconfirmed`. */
+  get isUnconfirmed(): boolean {
+    return this.#brokersMayBeDown || this.#archived.directory.isInUse
+  }
+
   topics(options: Call = {}): Promise<readonly TopicInfo[]> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs())
     return this.#withFallback(this.#brokers.topics(call), call, () => this.#archived.topics(call))

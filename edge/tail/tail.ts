@@ -15,6 +15,7 @@ import { badRequest } from '../problems.ts'
 import { parseTime, parseUnsigned } from '../query.ts'
 import { isolationOf } from '../read/isolation.ts'
 import type { ReaderDeps } from '../read/records.ts'
+import { UNCONFIRMED } from '../read/unconfirmed.ts'
 import type { CachedTopic, TopicCache } from '../topic-cache.ts'
 import { Feed, readFrame } from './feed.ts'
 import { SSE_FRAMING, SOCKET_FRAMING } from './frames.ts'
@@ -95,6 +96,8 @@ export class Tail {
     const open: Opener = (outlet, framing) =>
       new EventStream(this.#host, subscription, outlet, framing)
     const isFrozen = tracks.some(({ feed }) => feed.isFrozen)
+    // A stream's headers can leave before the middleware sees them.
+    if (this.#deps.isUnconfirmed?.() === true) context.header(UNCONFIRMED, 'true')
     return this.serve(context, open, isFrozen)
   }
 

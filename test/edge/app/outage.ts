@@ -80,6 +80,15 @@ export const OUTAGE: Cases = {
     expect((await open.get(range, { 'if-none-match': etag })).status).toBe(304)
   },
 
+  'a response says that no broker has confirmed its topic': async ({ open }) => {
+    const paths = [HISTORY, `${READ}?offset=0&to=2`, '/v1/archive/history?toOffset=2']
+    for (const path of [...paths, `${HISTORY}/tail?from=start`]) {
+      const { status, headers, body } = await open.get(path)
+      await body?.cancel()
+      expect([path, status, headers.get('stratalog-unconfirmed')]).toEqual([path, 200, 'true'])
+    }
+  },
+
   'the bucket is listed and verified': async ({ open }) => {
     expect(await open.getJson('/v1/bucket/stores')).toMatchObject([{ name: 'main', error: null }])
     expect(await open.getJson('/v1/bucket/intake')).toMatchObject({ isCut: false })

@@ -90,6 +90,16 @@ describe('TieredUpstream', () => {
     },
   )
 
+  test('tells whether the brokers have confirmed the topic of an archived read', async () => {
+    const read = async () => {
+      ;(await upstream.read(ORDERS, { from: 0, bytesMax: 1, waitMs: 0 })).release()
+      return upstream.isUnconfirmed
+    }
+    expect(await read()).toBe(false)
+    await stage.stop()
+    expect([await read(), await read()]).toEqual([true, true])
+  })
+
   test('leaves the origins of a linked topic to the brokers', async () => {
     const topic = await brokers.topic('orders')
     const read = () =>
