@@ -67,8 +67,8 @@ export interface AdminDeps {
   readonly volume: () => Promise<{ readonly totalBytes: number; readonly usableBytes: number }>
   /** Returns the topic's current archiving error, or null. */
   readonly archivingError: (topic: string) => string | null
-  /** Returns why the topic's cold class costs more than it saves, or null. */
-  readonly costWarning?: (topic: string) => string | null
+  /** Returns why the topic's stores or its cold class do not fit, or null. */
+  readonly tierWarning?: (topic: string) => string | null
   /** Returns why a reader of the topic waits for a thaw, or null. */
   readonly offlineStatus?: (topic: string) => string | null
   /** Returns what an operator should know of the topic's Iceberg table, or null. */

@@ -159,7 +159,7 @@ export class SettingAdmin {
         return describedSetting(row, { readOnly, synonyms, documentation })
       })
     if (resource.resourceType !== ConfigType.TOPIC || overridesOnly) return { ...OK, configs }
-    const { archivingError, icebergStatus, offlineStatus, costWarning } = this.#actor
+    const { archivingError, icebergStatus, offlineStatus, tierWarning } = this.#actor
     const image = this.#actor.image()
     const linkStatus = (topic: string) => writeRefusal(image, image.topicByName(topic)?.id ?? '')
     const holdStatus = (topic: string) => (holdsOf(image, topic).length > 0 ? 'held' : null)
@@ -168,7 +168,7 @@ export class SettingAdmin {
       ['iceberg.status', icebergStatus, 'The need for a rebuild of the table, or its progress.'],
       ['link.status', linkStatus, 'The link that makes the topic read-only.'],
       ['tier.error', archivingError, 'Why the topic is not archived at present.'],
-      ['tier.warning', costWarning, 'Why the cold class costs more than it saves.'],
+      ['tier.warning', tierWarning, 'Why the stores or the cold class do not fit.'],
       ['tier.offline', offlineStatus, 'The offline records that a reader waits for.'],
     ] as const) {
       const value = isWanted(name) ? (read?.(resource.resourceName) ?? null) : null

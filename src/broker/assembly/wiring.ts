@@ -260,7 +260,7 @@ export async function wire(
     }),
     volume: async () => ({ totalBytes: -1, usableBytes: await ports.disk.freeBytes() }),
     archivingError: (topic) => tiering?.errorOf(topic, partitions) ?? iceberg.errorOf(topic),
-    costWarning: (topic) => tiering?.costWarnings?.of(topic) ?? null,
+    tierWarning: (topic) => tiering?.warnings?.of(topic) ?? null,
     offlineStatus: (topic) => tiering?.offlineOf(topic, partitions) ?? null,
     icebergStatus: (topic) => iceberg.statusOf(topic),
   }

@@ -31,13 +31,13 @@ import { pathMetrics } from '../telemetry/path-metrics.ts'
 import { ArchiveRemovals } from './archive-removals.ts'
 import { BucketClaims } from './bucket-claims.ts'
 import { obeyClosure, recordClosure } from './closures.ts'
-import { CostWarnings } from './cost-warnings.ts'
 import { classUsage, registerCosts, type CostSources, type KnownArchive } from './costs.ts'
 import { IntakeDrains, type IntakeDrainsDeps } from './intake-drains.ts'
 import { hasPeers, type TierMember } from './membership.ts'
 import { ReadHints } from './read-hints.ts'
 import { Snapshots, longerPeriods, type SnapshotSources } from './snapshots.ts'
 import { StoreSharing } from './store-sharing.ts'
+import { TopicWarnings } from './topic-warnings.ts'
 
 /** Producers count as active for this long after a request. */
 const PRODUCING_MS = 200
@@ -104,7 +104,7 @@ export class Tiering {
   /** By store name. The default store has none, because a copy of the disk includes it. */
   readonly histories: ReadonlyMap<string, History>
   /** Null until the service has started. */
-  costWarnings: CostWarnings | null = null
+  warnings: TopicWarnings | null = null
   /** See `classUsage`. */
   classes: () => ClassUsage[] = () => []
   readonly #ports: TieringPorts
@@ -308,8 +308,8 @@ export class Tiering {
     registerCosts(telemetry, sources)
     this.classes = () => classUsage(sources)
     const own = { clock, telemetry, settings: this.#settings, background: this.#background }
-    this.costWarnings = new CostWarnings({ ...sources, ...own })
-    this.costWarnings.start()
+    this.warnings = new TopicWarnings({ ...sources, ...own })
+    this.warnings.start()
   }
 
   /** Yields the archives of open partitions whose manifests are loaded. */
@@ -443,7 +443,7 @@ export class Tiering {
     for (const each of this.#snapshots) each.applied(delta)
     for (const history of this.histories.values()) history.onMetadata(delta)
     this.#intake?.applied(delta)
-    this.costWarnings?.applied(delta)
+    this.warnings?.applied(delta)
     for (const { name } of this.#ports.member.isController ? delta.removedTopics : []) {
       for (const hints of this.#hints) hints.remove(name)
     }
@@ -464,7 +464,7 @@ export class Tiering {
       this.removals.close(),
       ...this.#hints.map((hints) => hints.close()),
       this.#intake?.close(),
-      this.costWarnings?.close(),
+      this.warnings?.close(),
       scrubber,
     ]
     await Promise.all([this.tier.close(), ...parts])

@@ -95,8 +95,8 @@ function createCommand(io: Io): Command {
       await withClient(flags, io, async (client) => {
         await askForLock(client, io, flags, { set: topic.settings })
         await createTopic(client, topic)
-        if (topic.settings.some(([key]) => key === 'tier.cold.after.ms'))
-          await warnOfCost(io, await topicSettings(client, name).catch(() => null))
+        if (topic.settings.some(([key]) => key.startsWith('tier.')))
+          await warnOfTier(io, await topicSettings(client, name).catch(() => null))
       })
       await warnOfLoss(io, topic.settings)
       await warnOfNoEffect(io, { kind: 'topic', name }, topic.settings)
@@ -136,7 +136,7 @@ function describeCommand(io: Io): Command {
           all?.find((setting) => setting.name === ARCHIVING_ERROR)?.value ?? null
         const icebergStatus = all?.find((setting) => setting.name === ICEBERG_STATUS)?.value
         const offline = all?.find((setting) => setting.name === TIER_OFFLINE)?.value
-        const costWarning = await warnOfCost(io, all)
+        const costWarning = await warnOfTier(io, all)
         const linkStatus = all?.find((setting) => setting.name === LINK_STATUS)?.value
         const isHeld = all?.some((setting) => setting.name === HOLD_STATUS) === true
         const holds = isHeld ? await listHolds(client, name) : undefined
@@ -273,7 +273,7 @@ function alterCommand(io: Io): Command {
         if (grows) await resize(factor)
         if (settings > 0) {
           await changeSettings(client, io, { kind: 'topic', name }, { set, unset: flags.unset })
-          await warnOfCost(io, await topicSettings(client, name).catch(() => null))
+          await warnOfTier(io, await topicSettings(client, name).catch(() => null))
         }
         await warnOfLoss(io, set)
         if (factor !== null && !grows) await resize(factor)
@@ -330,8 +330,8 @@ function replicaCount(text: string): number {
   return wholeNumber(text, '--replicas', { min: 1, max: REPLICAS_MAX })
 }
 
-/** Prints and returns the brokers' warning of a cold class that does not pay. */
-async function warnOfCost(io: Io, settings: TopicSetting[] | null): Promise<string | undefined> {
+/** Prints and returns the brokers' warning of the topic's stores or its cold class. */
+async function warnOfTier(io: Io, settings: TopicSetting[] | null): Promise<string | undefined> {
   const warning = settings?.find(({ name }) => name === TIER_WARNING)?.value ?? undefined
   if (warning !== undefined) await io.err.write(`warning: ${warning}\n`)
   return warning

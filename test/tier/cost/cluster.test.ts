@@ -41,3 +41,12 @@ test('each broker logs a warning once', () =>
     const lines = cluster.logged('costs more than it saves').map((line) => JSON.stringify(line))
     expect(lines).toEqual(Array(3).fill(expect.stringMatching(/short.*GLACIER_IR.*bills 90 days/)))
   }))
+
+test('each broker logs a store that gets no copy once', () =>
+  HttpFixture.run(async (_, cluster) => {
+    await cluster.client.createTopic('idle', { configs: { 'tier.stores': 'main' } })
+    await cluster.client.createTopic('used', { configs: { ...TIERED, 'tier.stores': 'main' } })
+    await cluster.sleep(2000)
+    const lines = cluster.logged('a topic has fewer copies').map((line) => JSON.stringify(line))
+    expect(lines).toEqual(Array(3).fill(expect.stringMatching(/idle.*not tiered/)))
+  }))

@@ -161,7 +161,7 @@ const settingsRequest = (
 
 /** The row that says which offline records a reader waits for. */
 export const TIER_OFFLINE = 'tier.offline'
-/** The pseudo-setting that says why a topic's cold class costs more than it saves. */
+/** The pseudo-setting that says why a topic's stores or its cold class do not fit. */
 export const TIER_WARNING = 'tier.warning'
 const LEADER_STATES = ['tier.error', 'iceberg.status', TIER_OFFLINE, TIER_WARNING]
 

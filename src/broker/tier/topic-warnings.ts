@@ -1,0 +1,113 @@
+// Warns of topics whose cold class costs more than it saves, or that have fewer copies than their
+// settings name. `topic describe` asks for the warning, and the log gets it once for each version
+// of a topic's settings, because Kafka's tools show none. The size of the segments is known only
+// later, so a broker with such topics looks again each day.
+import type { ConfigMap, TopicImage } from '../../cluster/image.ts'
+import type { ImageDelta } from '../../cluster/image-delta.ts'
+import type { Settings } from '../../config/settings.ts'
+import { storeNamesOf } from '../../config/topic-locks.ts'
+import { AT_ONCE, Loop, type LoopDeps } from '../../flow/loop.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
+import { DAY_MS } from '../../tier/cost/classes.ts'
+import { archivedOf, coldWarnings } from '../../tier/cost/warnings.ts'
+import { summaryOf } from '../../tier/manifest/summary.ts'
+import { pricedStores, type CostSources } from './costs.ts'
+
+/** Dependencies of TopicWarnings. */
+export interface TopicWarningsDeps extends LoopDeps, CostSources {
+  readonly settings: Settings
+  readonly telemetry: Telemetry
+}
+
+/** Only a topic's own settings count. The brokers' defaults may be meant for other topics. */
+const WATCHED = ['tier.cold.after.ms', 'tier.stores', 'tier.ack.stores']
+
+const isWatched = (topic?: TopicImage): topic is TopicImage =>
+  WATCHED.some((name) => topic?.configs.has(name))
+
+/** The warnings of one broker. */
+export class TopicWarnings {
+  readonly #deps: TopicWarningsDeps
+  readonly #loop: Loop
+  readonly #logged = new WeakSet<ConfigMap>()
+
+  constructor(deps: TopicWarningsDeps) {
+    this.#deps = deps
+    const round = (): Promise<number> => Promise.resolve(this.#log())
+    this.#loop = new Loop(deps, { name: 'check the cost of classes', pauseMs: DAY_MS, round })
+  }
+
+  start(): void {
+    this.#loop.start(AT_ONCE)
+  }
+
+  applied({ image, topicConfigs }: ImageDelta): void {
+    if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
+  }
+
+  close(): Promise<void> {
+    return this.#loop.close()
+  }
+
+  /** The warning of a topic, or null. */
+  of(name: string): string | null {
+    const topic = this.#deps.image().topicByName(name)
+    if (topic === undefined) return null
+    return [this.#ofCopies(topic), this.#ofCost(topic)].filter(Boolean).join('; ') || null
+  }
+
+  #ofCopies({ configs }: TopicImage): string | null {
+    const values = this.#deps.settings.topic(configs)
+    if (!values.isArchiving) {
+      if (!configs.get('tier.stores')) return null
+      return (
+        'tier.stores has no effect, because the topic is not tiered: set ' +
+        'remote.storage.enable=true, and leave remote.log.copy.disable off'
+      )
+    }
+    const { length } = storeNamesOf(values)
+    if (values.ackStores <= length) return null
+    return `tier.ack.stores=${values.ackStores} counts as ${length}, so list more in tier.stores`
+  }
+
+  /** The archives that this broker leads refine this warning. */
+  #ofCost(topic: TopicImage): string | null {
+    if (!topic.configs.has('tier.cold.after.ms')) return null
+    const values = this.#deps.settings.topic(topic.configs)
+    if (!values.isArchiving) return null
+    const names = storeNamesOf(values)
+    const stores = pricedStores(this.#deps).filter((one) => names.includes(one.name))
+    let { retentionMs, segmentBytes } = archivedOf(values)
+    for (const { manifest } of this.#deps.manifests()) {
+      if (manifest.topicId !== topic.id) continue
+      const { fromMs, toMs, segments, dataBytes } = summaryOf(manifest)
+      const spanMs = (toMs ?? 0) - (fromMs ?? 0)
+      if (spanMs < DAY_MS) continue
+      segmentBytes = dataBytes / segments
+      if (values.isDeleting && values.retentionBytes >= 0)
+        retentionMs = Math.min(retentionMs, (spanMs * values.retentionBytes) / dataBytes)
+      break
+    }
+    const archived = { ...archivedOf(values), retentionMs, segmentBytes }
+    return coldWarnings(archived, stores).join('; ') || null
+  }
+
+  /** Returns the pause until the next look. */
+  #log(): number {
+    const image = this.#deps.image()
+    const topics = image
+      .topicNames()
+      .map((name) => image.topicByName(name))
+      .filter(isWatched)
+    const { telemetry } = this.#deps
+    for (const one of topics.filter(({ configs }) => !this.#logged.has(configs))) {
+      const [topic, copies, reason] = [one.name, this.#ofCopies(one), this.#ofCost(one)]
+      if (copies !== null)
+        telemetry.log('warn', 'a topic has fewer copies than it names', { topic, reason: copies })
+      if (reason !== null)
+        telemetry.log('warn', 'a cold class costs more than it saves', { topic, reason })
+      if ((copies ?? reason) !== null) this.#logged.add(one.configs)
+    }
+    return topics.length > 0 ? DAY_MS : Infinity
+  }
+}
