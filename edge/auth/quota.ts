@@ -13,7 +13,7 @@ export interface QuotaLimits {
   readonly bytesPerSecond: number
   /** Bucket capacity, in seconds of the rate. */
   readonly burstSeconds: number
-  /** Maximum number of tracked principals. Further principals are not limited. */
+  /** Maximum number of tracked principals. Further principals share one bucket. */
   readonly principalsMax: number
 }
 
@@ -26,12 +26,17 @@ interface Bucket {
   atMs: number
 }
 
+/** It has been refilling for ever. */
+const fullBucket = (): Bucket => ({ requests: 0, bytes: 0, atMs: -Infinity })
+
 /** Enforces the quotas of all principals. */
 export class Quotas {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #limits: QuotaLimits
   readonly #shared: SharedQuotas | null
   readonly #buckets = new Map<string, Bucket>()
+  /** The bucket of all principals that the table has no room for. */
+  readonly #overflow: Bucket = fullBucket()
   /** Bytes to charge to each principal's next request. */
   readonly #owed = new Map<string, number>()
 
@@ -78,7 +83,6 @@ export class Quotas {
   /** Charges the local bucket. Returns 0 on success, otherwise the seconds to wait. */
   #spendLocally(name: string, bytes: number): number {
     const bucket = this.#bucket(name)
-    if (bucket === null) return 0
     const { requestsPerSecond, bytesPerSecond } = this.#limits
     const waits = [(1 - bucket.requests) / requestsPerSecond, -bucket.bytes / bytesPerSecond]
     const seconds = Math.max(...waits)
@@ -88,25 +92,21 @@ export class Quotas {
     return 0
   }
 
-  #bucket(name: string): Bucket | null {
+  #bucket(name: string): Bucket {
     const { requestsPerSecond, bytesPerSecond, burstSeconds, principalsMax } = this.#limits
     const nowMs = this.#clock.monotonicMs()
-    const existing = this.#buckets.get(name)
-    if (existing === undefined) {
+    if (!this.#buckets.has(name)) {
       if (this.#buckets.size >= principalsMax) this.#evictFull(nowMs)
-      if (this.#buckets.size >= principalsMax) return null
-      const requests = Math.max(requestsPerSecond * burstSeconds, 1)
-      const bucket = { requests, bytes: bytesPerSecond * burstSeconds, atMs: nowMs }
-      this.#buckets.set(name, bucket)
-      return bucket
+      if (this.#buckets.size < principalsMax) this.#buckets.set(name, fullBucket())
     }
-    const seconds = (nowMs - existing.atMs) / 1000
-    existing.atMs = nowMs
+    const bucket = this.#buckets.get(name) ?? this.#overflow
+    const seconds = (nowMs - bucket.atMs) / 1000
+    bucket.atMs = nowMs
     const fill = (tokens: number, perSecond: number, capacityMin: number): number =>
       Math.min(tokens + perSecond * seconds, Math.max(perSecond * burstSeconds, capacityMin))
-    existing.requests = fill(existing.requests, requestsPerSecond, 1)
-    existing.bytes = fill(existing.bytes, bytesPerSecond, 0)
-    return existing
+    bucket.requests = fill(bucket.requests, requestsPerSecond, 1)
+    bucket.bytes = fill(bucket.bytes, bytesPerSecond, 0)
+    return bucket
   }
 
   /** Evicts the buckets that have refilled completely. */

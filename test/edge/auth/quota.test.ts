@@ -45,6 +45,12 @@ describe('Quotas.spend()', () => {
     expect(one.size).toBe(1)
   })
 
+  it('gives all further principals one allowance', async () => {
+    const one = quotas()
+    for (const name of ['a', 'b', 'c', 'd']) expect(await spend(one, name, 12_000)).toBe('ok')
+    expect([await spend(one, 'd', 0), await spend(one, 'e', 0)]).toEqual(['429 10', '429 10'])
+  })
+
   it('evicts a principal once its debt is repaid', async () => {
     const one = quotas()
     for (const name of ['a', 'b', 'c']) expect(await spend(one, name, 12_000)).toBe('ok')
