@@ -37,6 +37,7 @@ export interface StoredPolicy {
 interface Listing {
   /** Undefined if an older release wrote the snapshot. */
   readonly stores: readonly string[] | undefined
+  readonly retired: readonly string[]
   readonly restores: number
   readonly readMs: number
   /** The key that was the newest before the snapshot was read, if it is known. */
@@ -195,7 +196,7 @@ export class TopicDirectory {
     }
     const { policy: bytes = null, madeMs, clusterId } = snapshot
     const image = decodeSnapshot(snapshot.metadata)
-    const { stores, inherited } = gatewayFactsOf(image) ?? {}
+    const { stores, retired = [], inherited } = gatewayFactsOf(image) ?? {}
     const topics = new Map<string, TopicInfo>()
     for (const name of image.topicNames()) {
       const topic = image.topicByName(name)
@@ -213,6 +214,6 @@ export class TopicDirectory {
     }
     const ids = new Set(Array.from(topics.values(), ({ id }) => id))
     const restores = restoresOf(image)
-    return { clusterId, stores, restores, topics, ids, damaged, policy: { bytes, madeMs } }
+    return { clusterId, stores, retired, restores, topics, ids, damaged, policy: { bytes, madeMs } }
   }
 }

@@ -18,6 +18,8 @@ export interface StoreList {
   readonly restores: number
   /** The brokers' names for their stores. Older releases list none. */
   readonly stores: readonly string[] | undefined
+  /** See `GatewayFacts.retired`. */
+  readonly retired: readonly string[]
   readonly asOfMs: number
 }
 
@@ -58,9 +60,10 @@ export class StoresInUse {
   hear(text: string, asOfMs: number): void {
     const [clusterId = '', restores, ...words] = text.split(' ')
     const stores = words.filter((word) => !word.includes(':'))
-    this.#marks = words.filter((word) => word.includes(':'))
+    const retired = words.flatMap((word) => /^(.+):retired$/.exec(word)?.[1] ?? [])
+    this.#marks = words.filter((word) => /:\d+$/.test(word))
     this.#hasHeard = true
-    this.#update({ clusterId, restores: Number(restores) || 0, stores, asOfMs })
+    this.#update({ clusterId, restores: Number(restores) || 0, stores, retired, asOfMs })
   }
 
   /** Takes in a snapshot, unless it belongs to another cluster than the brokers. */
@@ -68,11 +71,11 @@ export class StoresInUse {
     if (!this.#hasHeard || list.clusterId === this.#list?.clusterId) this.#update(list)
   }
 
-  #update({ clusterId, restores, stores, asOfMs }: StoreList): void {
+  #update({ clusterId, restores, stores, retired, asOfMs }: StoreList): void {
     const known = this.#list
     const lead =
       known?.clusterId === clusterId ? restores - known.restores || asOfMs - known.asOfMs : 0
-    if (lead >= 0) this.#list = { clusterId, restores, stores, asOfMs }
+    if (lead >= 0) this.#list = { clusterId, restores, stores, retired, asOfMs }
   }
 
   /** Throws `retry` if a store's `cluster.json` shows that the brokers do not use it. */
@@ -86,11 +89,13 @@ export class StoresInUse {
   }
 
   /**
-   * Throws `retry` if the brokers have gone on in a copy of a store. They have then read a later
-   * mark of its chain than it has. A store that has kept up is not read again for the same marks.
+   * Throws `retry` if the brokers have retired a store's chain, or have gone on in a copy of it.
+   * They have then read a later mark than it has. A store that has kept up is not read again for
+   * the same marks.
    */
   async checkMark(name: string, read: () => Promise<Mark | null>): Promise<void> {
-    const marks = this.#marks
+    const retired = (this.#list?.retired ?? []).map((chain) => `${chain}:Infinity`)
+    const marks = [...this.#marks, ...retired]
     if (marks.every((mark) => this.#reached.has(`${name} ${mark}`))) return
     const own = await read()
     const heard = marks.map((mark) => mark.split(':')).filter(([chain]) => chain === own?.chain)
@@ -100,7 +105,7 @@ export class StoresInUse {
     ) {
       throw new OperatingError(
         'retry',
-        `The brokers have moved away from the store ${name}: give this gateway their --store, ` +
+        `The brokers have moved away from the store ${name}: give this gateway their stores, ` +
           'and bring the waiting records with "stratalog tier mirror --store URL --to URL"',
       )
     }

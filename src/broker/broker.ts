@@ -3,6 +3,7 @@
 // A bug halts the broker, which blocks the network, the disk and the bucket at once.
 import { watchAssertions } from '../base/assert.ts'
 import { OperatingError } from '../base/errors.ts'
+import type { MarkedStore } from '../cluster/decide/history.ts'
 import type { ClusterMember } from '../cluster/member/cluster-member.ts'
 import type { LogStore } from '../log/store/log-store.ts'
 import type { Address } from '../ports/network.ts'
@@ -29,7 +30,7 @@ export interface Broker extends Wired, Parts {
   readonly clusterId: string
   readonly store: LogStore
   /** The main store and the secondary stores. */
-  readonly stores: readonly { readonly name: string; readonly claimed: boolean }[]
+  readonly stores: readonly (MarkedStore & { readonly claimed: boolean })[]
   /** The advertised address of the internal listener. */
   readonly internalAddress: Address
   readonly health: BrokerHealth

@@ -19,7 +19,10 @@ export const ROUTING = {
   leader: 'stratalog-leader',
   /** Response: present if the broker has lost contact with the controller. */
   isolated: 'stratalog-isolated',
-  /** Response: the cluster's id, its number of restores, its stores and their marks, as words. */
+  /**
+   * Response: the cluster's id, its number of restores, its stores and their marks, as words. A
+   * bucket that it has left has the mark `CHAIN:retired`.
+   */
   stores: 'stratalog-stores',
 } as const
 
@@ -42,6 +45,8 @@ const PROPERTY = 'gateway.facts'
 export interface GatewayFacts {
   /** The names of the stores whose intake the brokers drain. */
   readonly stores: readonly string[]
+  /** The history chains of the buckets that the cluster has left. */
+  readonly retired?: readonly string[]
   /** The name of the store that this snapshot was written to, unless that is the primary one. */
   readonly store?: string
   /** The topic settings whose default a broker setting overrides. */

@@ -8,7 +8,6 @@
 //   new ──challenge──▶ waiting ──a known mark, or no answer──▶ admitted
 //   any ──an unknown mark──▶ the bucket is ahead ──tier adopt, or another bucket──▶ admitted
 import { hex } from '../../base/bytes.ts'
-import { crc32c } from '../../base/crc32c.ts'
 import { FormatError, OperatingError } from '../../base/errors.ts'
 import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
 import * as metadata from '../../cluster/decide/history.ts'
@@ -111,12 +110,10 @@ export class History {
     const ids = metadata.allEntriesIn(member.image()).flatMap(({ store }) => store ?? [])
     // Earlier releases have not recorded which stores they claimed.
     const isUpgrading = hasPeers(member) && !hasLevel(member.image(), HISTORY_LEVEL)
-    return ids.includes(this.#storeId) || (hadLife && (isUpgrading || ids.length === 0))
-  }
-
-  get #storeId(): number {
-    const { name, store } = this.#bucket
-    return crc32c(new TextEncoder().encode(`${name} ${store.traits.url}`))
+    return (
+      ids.includes(metadata.storeIdOf(this.#bucket)) ||
+      (hadLife && (isUpgrading || ids.length === 0))
+    )
   }
 
   /** Reads the mark. Throws `refused` if the bucket is ahead, and tells all brokers. */
@@ -244,7 +241,8 @@ export class History {
       await updateProperty(member, metadata.chainProperty(chain), (value) => {
         const entries = withSuccessor(metadata.entriesIn(value), found.mark, token)
         sequence = entries.at(-1)?.sequence ?? 0
-        return JSON.stringify(entries.with(-1, { sequence, token, store: this.#storeId }))
+        const store = metadata.storeIdOf(this.#bucket)
+        return JSON.stringify(entries.with(-1, { sequence, token, store }))
       })
       const mark = { life, chain, token, sequence, isChallenged: false, isFinal: false }
       this.#reserved = { mark, version: found.version }

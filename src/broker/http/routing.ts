@@ -2,11 +2,11 @@
 // The information is only a hint, because every broker forwards the requests that it cannot serve.
 // src/cluster/gateway-routing.ts defines the exchange.
 import type { Context, Next } from 'hono'
+import { retiredChains, type MarkedStore } from '../../cluster/decide/history.ts'
 import { storageOf } from '../../cluster/decide/storage-mode.ts'
 import { ROUTING, restoresOf, type BrokerList } from '../../cluster/gateway-routing.ts'
 import { standInOf } from '../../cluster/placement/stand-in.ts'
 import { addressText } from '../../ports/network.ts'
-import type { ClaimedStore } from '../../tier/tier-store.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { jsonError } from './json-error.ts'
 
@@ -36,7 +36,7 @@ export interface RoutedRequest {
   readonly view: ClusterView
   readonly route: string
   /** This broker's main store and secondary stores. */
-  readonly stores: readonly Pick<ClaimedStore, 'name' | 'claimed' | 'mark'>[] | undefined
+  readonly stores: readonly (MarkedStore & { readonly claimed: boolean })[] | undefined
   /** Returns the error response of a secured broker for a gateway that it does not trust. */
   refusal(): Promise<Response | null> | undefined
 }
@@ -67,7 +67,9 @@ export async function withRouting(
     const [image, names] = [view.image(), stores.map(({ name }) => name)]
     // Stores may share a chain, so some of the marks would prove nothing.
     const marks = stores.every(({ mark }) => mark) ? stores.map(({ mark }) => mark) : []
-    headers.set(ROUTING.stores, [image.clusterId, restoresOf(image), ...names, ...marks].join(' '))
+    const retired = retiredChains(image, stores).map((chain) => `${chain}:retired`)
+    const words = [image.clusterId, restoresOf(image), ...names, ...marks, ...retired]
+    headers.set(ROUTING.stores, words.join(' '))
   }
   addRouting(headers, view, route, context.req.header(ROUTING.zone))
 }

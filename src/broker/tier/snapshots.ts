@@ -8,6 +8,7 @@
 //                                                           └──failed──▶ backoff ──▶ writing
 import { OperatingError } from '../../base/errors.ts'
 import { inSlices } from '../../base/slices.ts'
+import { retiredChains, type MarkedStore } from '../../cluster/decide/history.ts'
 import { withGatewayFacts, type GatewayFacts } from '../../cluster/gateway-routing.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -79,7 +80,7 @@ export interface SnapshotsDeps {
   readonly clusterId: string
   readonly member: TierMember
   readonly bucket: ClaimedStore
-  readonly stores: readonly Pick<ClaimedStore, 'name'>[]
+  readonly stores: readonly MarkedStore[]
   readonly failureLog: FailureLog
   /** Returns the settings that topics inherit from this broker. */
   inherited(): Readonly<Record<string, string>>
@@ -226,7 +227,9 @@ export class Snapshots {
     const stores = this.#deps.stores.map(({ name }) => name)
     const facts = { stores, inherited: this.#deps.inherited(), periods: this.#deps.periods }
     const own = bucket.name !== MAIN_STORE && { store: bucket.name }
-    const image = withGatewayFacts(member.image(), { ...facts, ...own })
+    const retired = retiredChains(member.image(), this.#deps.stores)
+    const left = retired.length > 0 && { retired }
+    const image = withGatewayFacts(member.image(), { ...facts, ...own, ...left })
     const steps = encodeBucketSnapshot(image, userNotes(image.security))
     return {
       // Gateways take the latest of all stores, so a slow store must not make old rights look new.

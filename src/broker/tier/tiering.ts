@@ -189,10 +189,14 @@ export class Tiering {
     const outside = this.tier.stores.slice(values.storeUrl === null ? 1 : 0)
     this.histories = new Map(outside.map((bucket) => [bucket.name, new History(own, bucket)]))
     const { failureLog } = this.tier
-    const shared = { ...own, stores, failureLog, inherited: () => settings.inheritedByTopics() }
+    const shared = { ...own, failureLog, inherited: () => settings.inheritedByTopics() }
     const periods = longerPeriods(settings)
     this.#snapshots = this.tier.stores.map(
-      (bucket) => new Snapshots({ ...shared, bucket, periods }, values.tierSnapshotMs),
+      (bucket) =>
+        new Snapshots(
+          { ...shared, stores: this.tier.stores, bucket, periods },
+          values.tierSnapshotMs,
+        ),
     )
     this.removals = new ArchiveRemovals(
       { clock, telemetry, member, background, stores: this.tier.stores },

@@ -5,6 +5,7 @@
 // history, and a fork: it continues after the bucket's end, as after a loss.
 //
 // A restore begins a history on one broker. The metadata then lists what has to grow back.
+import { crc32c } from '../../base/crc32c.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import type { ChainEntry } from '../../tier/bucket/history-mark.ts'
@@ -40,6 +41,40 @@ export const allEntriesIn = (image: ClusterImage): ChainEntry[] =>
   [...image.brokerConfigs(PROPERTY_OWNER)].flatMap(([name, value]) =>
     name.startsWith(CHAIN) ? entriesIn(value) : [],
   )
+
+/** A store of a broker. `mark` is `CHAIN:SEQUENCE`, once the broker has been admitted to it. */
+export interface MarkedStore {
+  readonly name: string
+  readonly store: { readonly traits: { readonly url: string } }
+  readonly mark?: string
+}
+
+/** Returns `ChainEntry.store`. */
+export const storeIdOf = ({ name, store }: MarkedStore): number =>
+  crc32c(new TextEncoder().encode(`${name} ${store.traits.url}`))
+
+/** Bounds the header that lists them. */
+const RETIRED_MAX = 16
+const lastStores = new WeakMap<object, readonly (readonly [string, number | undefined])[]>()
+
+/**
+ * The chains of the buckets that the cluster has left, and whose intake it no longer drains. There
+ * are none until the broker knows the chain of each of its stores, because a copy continues one.
+ */
+export function retiredChains(image: ClusterImage, stores: readonly MarkedStore[]): string[] {
+  if (!stores.every(({ mark }) => mark)) return []
+  const properties = image.brokerConfigs(PROPERTY_OWNER)
+  const chains =
+    lastStores.get(properties) ??
+    [...properties]
+      .filter(([name]) => name.startsWith(CHAIN))
+      .map(([name, value]) => [name.slice(CHAIN.length), entriesIn(value).at(-1)?.store] as const)
+  lastStores.set(properties, chains)
+  // A store whose mark was lost has a chain that is newer than this broker's admission.
+  const isUsed = ([chain, id]: (typeof chains)[number]): boolean =>
+    stores.some((one) => one.mark?.startsWith(`${chain}:`) === true || storeIdOf(one) === id)
+  return chains.flatMap((one) => (isUsed(one) ? [] : one[0])).slice(-RETIRED_MAX)
+}
 
 /** The name of the property that exists while a store is ahead of the cluster. */
 export const aheadProperty = (store: string): string => AHEAD + store

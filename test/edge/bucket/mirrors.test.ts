@@ -1,6 +1,7 @@
 // Tests gateways over the two stores of a simulated broker that has died: failover of reads and of
 // the intake, topics in a store that the gateway lacks, and the round trips of a cold read.
 import { describe, expect, test } from 'vitest'
+import { StoresInUse } from '../../../edge/bucket/stores-in-use.ts'
 import { parseMirrors } from '../../../edge/bucket/stores.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
@@ -53,8 +54,8 @@ function faulty(
 }
 
 /** Archives one record in partition 0 of each topic, kills the brokers and runs `scenario`. */
-function run(scenario: (scene: Scene) => Promise<void>, brokers = 1): Promise<void> {
-  const settings = { 'store.mirrors': 'cold=memory:', 'tier.delete.grace.ms': '60000' }
+function run(scenario: (scene: Scene) => Promise<void>, brokers = 1, more = {}): Promise<void> {
+  const settings = { 'store.mirrors': 'cold=memory:', 'tier.delete.grace.ms': '60000', ...more }
   return SimCluster.run({ brokers, start: false, settings }, async (cluster) => {
     const buckets = {
       main: cluster.bucket,
@@ -241,6 +242,26 @@ describe('a gateway with mirrors', () => {
     }),
   )
 
+  test('leaves no records in a main store that the brokers have replaced', () =>
+    run(
+      async ({ cluster, gateway }) => {
+        const { receipt: early } = await produce(gateway('main', 'cold'), 'early')
+        const traits = { url: 'sim://empty' }
+        cluster.machine(1).bucket = new SimBucket(cluster.scheduler, cluster.prng.fork(), {
+          traits,
+        })
+        await cluster.startAll()
+        await cluster.sleep(30_000)
+        const http = gateway('main', 'cold')
+        const { receipt } = await produce(http, 'late')
+        await cluster.sleep(30_000)
+        expect(await stateOf(http, receipt)).toBe('committed')
+        expect(await (await http(`/v1/receipts/${early}`)).text()).toContain('have moved away')
+      },
+      1,
+      { 'store.url': 'memory:' },
+    ))
+
   test('follows a topic that moves to another store', () =>
     run(async ({ cluster, gateway }) => {
       await cluster.startAll()
@@ -398,4 +419,13 @@ test.each([
   [['a=memory:'], false, 'main store'],
 ])('parseMirrors() rejects %j', (items, hasStore, message) => {
   expect(() => parseMirrors(items, hasStore)).toThrow(message)
+})
+
+test('a gateway refuses the store whose chain a broker calls retired, and no other', async () => {
+  const inUse = new StoresInUse()
+  inUse.hear('cluster 0 main new:1 old:retired', 0)
+  const mark = { life: '', token: '', sequence: 7, isChallenged: false, isFinal: false }
+  const check = (chain: string) => inUse.checkMark(chain, () => Promise.resolve({ ...mark, chain }))
+  await expect(check('old')).rejects.toThrow('have moved away')
+  await Promise.all([check('new'), check('unknown')])
 })
