@@ -393,7 +393,7 @@ describe('a gateway without the store of a topic', () => {
         const response = await gateway('cold')(`/v1/archive/wide${query}`)
         expect([response.status, await response.text()]).toEqual([
           503,
-          expect.stringContaining('--mirror main=URL'),
+          expect.stringContaining('as --store'),
         ])
       }
     }))
