@@ -1,5 +1,6 @@
 // A record that a replay has settled again loses its dead job, and no other job leaves the list.
 import { expect, test } from 'vitest'
+import type { PushFrom } from '../../../src/services/push/ports/pushes.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
 import { Hook, ask, untilPush, values } from '../../simulator/push/support.ts'
 import { encodeBatch } from '../../simulator/records.ts'
@@ -43,6 +44,24 @@ test(
     expect(await dead(cluster)).toEqual([0])
     expect(await ask(cluster, 'replay', { from: 'dead' })).toEqual({ records: 1 })
     expect([await dead(cluster), hook.accepted.join('')]).toEqual([[], 'bca'])
+  }),
+)
+
+test(
+  'A replay or a new push says so if it asks for deleted records',
+  refusing({}, async (cluster, hook) => {
+    hook.answer = () => 200
+    await produce(cluster, 'orders', ['a', 'b', 'c'])
+    await dead(cluster)
+    const notesOf = async (from: PushFrom) => (await ask(cluster, 'replay', { from })).notes
+    expect(await notesOf({ timeMs: 1 })).toBeUndefined()
+    await trim(cluster, topicIn(cluster, 'orders'), 2)
+    const note: unknown = expect.stringContaining('orders-0 before offset 2')
+    for (const from of [{ offset: 1 }, { timeMs: 1 }]) expect(await notesOf(from)).toEqual([note])
+    for (const from of ['start', 'end', { offset: 2 }, { timeMs: 2 ** 50 }] as const)
+      expect(await notesOf(from)).toBeUndefined()
+    await ask(cluster, 'delete')
+    expect((await ask(cluster, 'create', { from: { offset: 1 } })).notes).toEqual([note])
   }),
 )
 

@@ -12,11 +12,11 @@ import { NO_STATE, Step } from '../../queues/core/state/shard.ts'
 import { merged } from '../../queues/core/state/state.ts'
 import type { Job, LeasedRecord } from '../../queues/ports/queues.ts'
 import { DeliveryState, type QueueState, type StateBatch } from '../../queues/ports/state.ts'
-import type { PushFrom } from '../ports/pushes.ts'
+import type { PushFrom, PushResult } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import { store, topicOf } from './definitions.ts'
 import { begin, deadTopicOf, eachPartition, offsetsAt, queueOf } from './progress.ts'
-import { step } from './progress.ts'
+import { deletionNotes, step } from './progress.ts'
 import { runTask, type ReplayedJobs } from './tasks.ts'
 
 const DONE = { deliveryState: DeliveryState.ARCHIVED, deliveryCount: 0 }
@@ -65,10 +65,11 @@ export async function replay(
   deps: PushDeps,
   push: StoredPush,
   from: PushFrom,
-): Promise<number | null> {
+): Promise<PushResult<'replay'>> {
   const { name } = push
   const topic = topicOf(deps, push.topic)
   const offsets = await offsetsAt(deps, topic, from)
+  const notes = await deletionNotes(deps, topic, from)
   const dead = deadTopicOf(deps, push)
   const jobs = dead && (await jobsFrom(deps, push, dead.id, offsets))
   if (jobs) await runTask(deps, name, 'replay', { name, ...jobs })
@@ -84,8 +85,8 @@ export async function replay(
     const role = roleOf(deps.member.image(), topic.id)
     return withoutGap(role, { ...at, offset: end }, doneOf(old) - doneOf(next))
   })
-  if (counts.some(spansGap)) return null
-  return counts.reduce((sum, count) => sum + Math.max(0, count), 0)
+  const total = counts.reduce((sum, count) => sum + Math.max(0, count), 0)
+  return { records: counts.some(spansGap) ? null : total, ...(notes.length > 0 && { notes }) }
 }
 
 /** Returns the dead jobs whose records lie at or after `offsets`. */

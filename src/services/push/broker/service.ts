@@ -177,7 +177,7 @@ export class PushService {
           await deps.log.fresh.catchUp()
         }
         if (request.from === 'dead') return { records: await deps.queues.retryDead(queue) }
-        return { records: await replay(deps, this.#find(name), request.from) }
+        return replay(deps, this.#find(name), request.from)
       }
     }
   }

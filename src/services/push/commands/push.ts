@@ -18,6 +18,8 @@ const SECRET_HELP = 'the signing secret; give two files while the receiver chang
 
 type Flags = ListingFlags & DefinitionFlags & { readonly from?: string; readonly yes?: true }
 
+type Noted = Partial<Pick<PushChanged, 'notes'>>
+
 const named = (verb: string, description: string): Command =>
   withListing(new Command(verb)).description(description).argument('<name>')
 
@@ -32,8 +34,8 @@ const send = <Action extends keyof PushActions>(
 const print = (io: Io, flags: Flags, result: unknown, ...lines: string[]): Promise<void> =>
   printLines(io.out, flags.json ? [JSON.stringify(result, null, 2)] : lines)
 
-const printChange = (io: Io, flags: Flags, result: PushChanged, text: string): Promise<void> =>
-  print(io, flags, result, text, ...result.notes.map((note) => `note: ${note}`))
+const printChange = (io: Io, flags: Flags, result: Noted, text: string): Promise<void> =>
+  print(io, flags, result, text, ...(result.notes ?? []).map((note) => `note: ${note}`))
 
 /** The `push` command with its subcommands. */
 export function pushCommand(io: Io): Command {
@@ -138,7 +140,7 @@ const replayCommand = (io: Io): Command =>
       const from = flags.from === undefined ? 'dead' : fromOf(flags.from)
       const result = await send(io, flags, 'replay', { name, from })
       const count = counted(result.records, flags.dead ? 'dead job' : 'record')
-      await print(io, flags, result, `the push ${name} sends ${count} again`)
+      await printChange(io, flags, result, `the push ${name} sends ${count} again`)
     })
 
 const dropCommand = (io: Io): Command =>

@@ -196,11 +196,11 @@ export interface PushActions {
    * Sends the dead jobs again, or all records from a place on, whose delivery ends their jobs.
    * It moves no partition forward.
    * `records` counts the jobs, or the offsets that were done and now come again. It is null if the
-   * gap of a restore hides their number.
+   * gap of a restore hides their number. `notes` says if the place is before the topic's start.
    */
   replay: {
     request: Named & { readonly from: PushFrom | 'dead' }
-    result: { readonly records: number | null }
+    result: { readonly records: number | null; readonly notes?: readonly string[] }
   }
   /** Makes one attempt with a made-up record, also while the push is paused or on standby. */
   test: { request: Named; result: PushAttempt }

@@ -113,7 +113,7 @@ export const PUSHES: Descriptions<PushRoutes> = {
   'POST /v1/admin/pushes/{push}/replay': {
     summary: 'Send records or the dead jobs again',
     body: object({ from: about('Or start, dead', FROM) }),
-    response: object({ records: nullable(INTEGER) }),
+    response: { ...object({ records: nullable(INTEGER), notes: TEXTS }), required: ['records'] },
   },
   'POST /v1/admin/pushes/{push}/test': { summary: 'Send a trial request', response: ATTEMPT },
   'GET /v1/admin/pushes/{push}/dead': {
