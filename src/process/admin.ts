@@ -12,6 +12,7 @@ import { holderOf, readRoster } from './runtime/control/roster.ts'
 import type { ProgramInfo, Roster, StepInfo, TaskInfo } from './runtime/control/roster.ts'
 import { Gateway, orMissing, refusalOf, type GatewayOptions } from './runtime/gateway.ts'
 import { SUFFIX, layoutOf, shuffleTopicOf, startIn, stateTopicOf } from './runtime/layout.ts'
+import type { TopicLayout } from './runtime/layout.ts'
 
 /** An input partition. Null stands for a value that is not known. */
 export interface InputStatus {
@@ -45,6 +46,14 @@ export interface ProcessorStatus {
 
 type Position = GroupOffset & { readonly end: number | null }
 type Found = Roster & { readonly program: NonNullable<Roster['program']> }
+type Start = 'start' | 'end' | number
+type Bounds = Readonly<Record<'start' | 'end', number>>
+
+/** The offsets at which a reset lets an input begin. */
+interface Starts {
+  readonly topic: TopicLayout
+  readonly partitions: (Bounds & { readonly offset: number })[]
+}
 
 const LOOK = { purpose: 'describe the processor' }
 
@@ -63,6 +72,25 @@ function orHidden(error: unknown): null {
 const inputsOf = (steps: readonly StepInfo[]): string[] => [
   ...new Set(steps.flatMap(({ kind, topic = '' }) => (kind === 'source' ? topic : []))),
 ]
+
+function notesOn(
+  { topic: { name, isCompacted }, partitions }: Starts,
+  isOutput: boolean,
+): string[] {
+  const notes: string[] = []
+  const hasRecords = partitions.some(({ offset, end }) => offset < end)
+  // Nothing tells whether others write the topic too, so a reset must not pass its records.
+  if (isOutput && hasRecords)
+    notes.push(
+      `The processor writes and reads '${name}', so it will read its earlier results besides the ` +
+        `new ones. Unless others write that topic too, delete '${name}' before the next start.`,
+    )
+  else if (partitions.some(({ offset, start }) => start > 0 && offset <= start))
+    notes.push(`'${name}' no longer has its first records, so the new results will lack them.`)
+  else if (isCompacted && hasRecords)
+    notes.push(`'${name}' is compacted, so the new results may lack its replaced records.`)
+  return notes
+}
 
 /** The processors of a cluster. */
 export class Processors {
@@ -104,35 +132,55 @@ export class Processors {
     }
   }
 
-  /** Deletes the state. Streams are read again from `to`, and tables from their start. */
-  async reset(name: string, to: 'start' | 'end' | number = 'start'): Promise<void> {
+  /**
+   * Deletes the state. Streams are read again from `to`, and tables from their start. Returns a
+   * sentence for each stream that makes the new results differ from the old.
+   */
+  async reset(name: string, to: Start = 'start'): Promise<string[]> {
     const roster = await this.#find(name)
     const { steps, version } = roster.program.value
-    const streams = inputsOf(steps.filter(({ label }) => label.startsWith('from(')))
     const starts: Record<string, number> = {}
-    for (const input of to === 'start' ? [] : streams) {
-      const { id, originalId, partitions } = layoutOf(await this.#gateway.json(pathOf(input), LOOK))
-      for (let partition = 0; partition < partitions; partition++) {
-        const rest = to === 'end' ? '' : `/offset?time=${to}`
-        const path = `${pathOf(input)}/partitions/${partition}${rest}`
-        const { offset, end } = await this.#gateway.json<{ offset?: number; end: number }>(
-          path,
-          LOOK,
-        )
+    const notes: string[] = []
+    for (const input of inputsOf(steps.filter(({ label }) => label.startsWith('from(')))) {
+      // A reset to the start needs no input, and no right on it.
+      const found = await this.#startsIn(input, to).catch((error: unknown) => {
+        if (to !== 'start') throw error
+        return orHidden(error)
+      })
+      if (found === null) continue
+      const isOutput = steps.some(({ kind, topic }) => kind === 'sink' && topic === input)
+      if (to !== 'end') notes.push(...notesOn(found, isOutput))
+      const { id, originalId } = found.topic
+      for (const [partition, { offset }] of to === 'start' ? [] : found.partitions.entries())
         // Commit 72061b47 knows only the id.
-        for (const one of [id, originalId]) starts[`${one} ${partition}`] = offset ?? end
-      }
+        for (const one of [id, originalId]) starts[`${one} ${partition}`] = offset
     }
     await this.#clear(name, roster)
     const value: ProgramInfo = { steps, version, tasks: 0, shapes: [], starts }
     const tasks = [...roster.tasks.values()].map(({ key }) => ({ op: 'delete', key }) as const)
     await change(this.#gateway, name, [{ key: 'program', value }, ...tasks])
+    return notes
   }
 
   /** Deletes the processor's own topics and its group. Inputs and outputs stay. */
   async delete(name: string): Promise<void> {
     await this.#clear(name, await this.#find(name))
     await this.#remove(`/v1/tables/${name}${SUFFIX}`)
+  }
+
+  async #startsIn(input: string, to: Start): Promise<Starts> {
+    const topic = layoutOf(await this.#gateway.json(pathOf(input), LOOK))
+    const partitions: Starts['partitions'] = []
+    for (let partition = 0; partition < topic.partitions; partition++) {
+      const path = `${pathOf(input)}/partitions/${partition}`
+      const bounds = await this.#gateway.json<Bounds>(path, LOOK)
+      const { offset } =
+        typeof to === 'string'
+          ? { offset: bounds[to] }
+          : await this.#gateway.json<{ offset: number }>(`${path}/offset?time=${to}`, LOOK)
+      partitions.push({ ...bounds, offset })
+    }
+    return { topic, partitions }
   }
 
   async #find(name: string): Promise<Found> {

@@ -100,8 +100,9 @@ function resetCommand(io: Io): Command {
       const to = position(flags.to, '--to', Date.now())
       if (to.kind === 'offset') throw new UsageError('--to takes start, end, a date or -5m')
       const start = to.kind === 'time' ? to.timeMs : to.kind
-      await withProcessors(flags, io, (processors) => processors.reset(name, start))
+      const notes = await withProcessors(flags, io, (processors) => processors.reset(name, start))
       await printStatus(io, flags.json === true, `reset processor ${name}`)
+      for (const note of notes) await io.err.write(`warning: ${note}\n`)
     })
 }
 
