@@ -7,6 +7,7 @@ import type { Processor } from '../../src/process/process.ts'
 import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
 import { layoutOf, type Layout } from '../../src/process/runtime/layout.ts'
 import { Outbox } from '../../src/process/runtime/outbox.ts'
+import { ZERO_UUID } from '../../src/wire/schema.ts'
 import { SMALL, Fixture, type Options } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
@@ -100,6 +101,15 @@ describe('in another cluster', () => {
     expect(reads).toEqual([1, 0, 1, 0])
   })
 
+  test('the mirror of a changelog from before a reset is refused', async () => {
+    const stage = new Fixture(broker)
+    await stage.words('a')
+    await count(stage, '1')
+    const stale = abroad(`${stage.name}.processor.state-0`)
+    await expect(count(stage, '1', stale)).rejects.toThrow(/deleted or not restored.*reset/)
+    await count(stage, '1', abroad())
+  })
+
   test("a reset's position holds, also for a stream whose topic is a table too", async () => {
     const stage = new Fixture(broker)
     await stage.words('a')
@@ -112,6 +122,38 @@ describe('in another cluster', () => {
     await copy()
     await stage.admin.reset(stage.name, 'end')
     expect(await copy(abroad())).toMatchObject({ written: 1 })
+  })
+})
+
+describe('a mirror that is copied again', () => {
+  async function reread(read: 'from' | 'table', originalId: string) {
+    const stage = new Fixture(broker)
+    const asMirror: Options['fetch'] = async (url, init) => {
+      const response = await fetch(url, init)
+      if (!url.endsWith(`topics/${stage.input}`)) return response
+      return Response.json({ ...((await response.json()) as object), originalId })
+    }
+    const copy = async (...values: string[]) => {
+      await remove(stage, `topics/${stage.input}`)
+      await stage.words(...values)
+      const app = stage.app({ tasks: 1, fetch: asMirror })
+      app[read](stage.input).to(stage.output)
+      return drain(app)
+    }
+    await copy('a')
+    return [(await copy('a', 'b')).read, stage.warnings.length]
+  }
+
+  test('gives a stream no record twice', async () => {
+    expect(await reread('from', 'east-1')).toEqual([1, 0])
+  })
+
+  test('gives a table all rows, with a warning', async () => {
+    expect(await reread('table', 'east-1')).toEqual([2, 1])
+  })
+
+  test('is another topic if its source has no ids', async () => {
+    expect(await reread('from', ZERO_UUID)).toEqual([2, 0])
   })
 })
 

@@ -60,6 +60,19 @@ describe('successorOf()', () => {
     expect(warnings.filter((text) => text.includes('has missed rows'))).toHaveLength(count)
   })
 
+  const tables: Build = (app) => app.table('t').joinRows('j', app.table('u'))
+
+  test.each<[string[], Parameters<typeof follow>]>([
+    [['Step count(n)'], [nothing, counting, nothing, counting]],
+    [['Step count(n)'], [counting, [(app) => app.from('in').count('m'), 'n'], counting]],
+    [[], [nothing, counting, nothing, counting, counting]],
+    [[], [nothing, counting]],
+    [[], [nothing, tables, nothing, tables]],
+  ])('warns of a returning step that has missed records: %j', (steps, releases) => {
+    follow(...releases)
+    expect(warnings.flatMap((text) => /.*(?= returns, and lacks)/.exec(text) ?? [])).toEqual(steps)
+  })
+
   test('warns of a table that keeps the rows of earlier functions', () => {
     follow(
       (app) => app.table('t').toTable('out'),

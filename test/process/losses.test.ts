@@ -1,7 +1,9 @@
 // A processor stops, and names the remedy, if it would otherwise repeat or omit results.
+import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { Format, Processor } from '../../src/process/process.ts'
+import { runCli } from '../support/cli.ts'
 import { SMALL, Fixture, type Options } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
@@ -88,4 +90,72 @@ test.each(['run', 'step'])('%s repeats nothing without its group and its state',
   await stage.words('c')
   await drain(stage.counter())
   await stage.expectCounted()
+})
+
+test.each([{}, { 'cleanup.policy': 'compact,delete' }])(
+  'a changelog that retention can shorten gets a warning: %j',
+  async (settings) => {
+    const stage = new Fixture(broker)
+    const changelog = `${stage.name}.processor.state-1`
+    await stage.log.createTopic(changelog, { partitions: 1, settings })
+    await stage.words('a')
+    stage.start(stage.counter())
+    await stage.lines(1)
+    expect(stage.warnings).toEqual([
+      `Retention would delete state in '${changelog}': set cleanup.policy=compact.`,
+    ])
+  },
+)
+
+const reset = ({ admin, name }: Fixture, to: 'start' | 'end' | number) => admin.reset(name, to)
+
+test('a reset names an input that has the earlier results', async () => {
+  const stage = new Fixture(broker)
+  const middle = `${stage.name}-middle`
+  const count = () => {
+    const app = stage.app()
+    app
+      .from(stage.input)
+      .groupBy((record) => record.text())
+      .to(middle)
+    app.from(middle).count('totals').to(stage.output)
+    return drain(app)
+  }
+  await stage.words('a')
+  await count()
+  expect(await reset(stage, 'end')).toEqual([])
+  expect(await reset(stage, 'start')).toEqual([expect.stringContaining(`delete '${middle}'`)])
+  await remove(stage, `topics/${middle}`)
+  expect(await reset(stage, 'start')).toEqual([])
+  await count()
+  expect(await stage.lines(2)).toEqual(['a 1', 'a 1'])
+})
+
+test('a reset names an input that has lost records after the chosen position', async () => {
+  const stage = new Fixture(broker)
+  const { input: topic } = stage
+  const hoursAgo = (hours: number): number => Date.now() - hours * 3_600_000
+  for (const hours of [5, 3, 1])
+    await stage.log.produce(topic, [{ value: 'a', timestamp: hoursAgo(hours) }])
+  await drain(counter(stage))
+  expect(await reset(stage, 'start')).toEqual([])
+  const brokers = [`127.0.0.1:${broker.kafka.port}`]
+  const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING }).admin()
+  await admin.connect()
+  await admin.fetchTopicOffsets(topic)
+  await admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset: '1' }] })
+  await admin.disconnect()
+  for (const to of ['start', hoursAgo(6)] as const)
+    expect(await reset(stage, to)).toEqual([expect.stringContaining(`'${topic}' no longer has`)])
+  for (const to of ['end', hoursAgo(2)] as const) expect(await reset(stage, to)).toEqual([])
+})
+
+test('the command warns of a compacted stream at a reset', async () => {
+  const stage = new Fixture(broker)
+  const table = stage.log.table(stage.input)
+  await table.define()
+  await table.put('k', 'a')
+  await drain(counter(stage))
+  const { code, err } = await runCli(['processor', 'reset', stage.name, '--url', stage.url])
+  expect([code, err]).toEqual([0, expect.stringMatching(/^warning: '.*-in' is compacted/)])
 })

@@ -33,6 +33,8 @@ const CHECKPOINT = '!checkpoint'
 const OWNER = '!owner'
 /** Only in the local copy, and only while that is whole. */
 const BOOKMARK = '!bookmark'
+/** All topics of Kafka before 2.8 have an id of zeros. */
+const HAS_ID = /[^0-]/
 const LINEAGE_MAX = 16
 const PAGE_BYTES = 1 << 20
 /** A replay that gives up starts from nothing, so it repeats a failed read. */
@@ -131,7 +133,11 @@ export class Changelog {
     const found = this.#layout.topic(topic)
     const [offset, id, changelogId, , originalId = found.originalId] = stored ?? []
     if (stored === undefined || id === found.id) return offset
-    if (changelogId === this.#topic.id) return undefined
+    // A mirror that was copied again has the same offsets, but may lack a table's deletions.
+    if (changelogId === this.#topic.id)
+      return !reader && stored[4] === found.originalId && HAS_ID.test(originalId)
+        ? offset
+        : undefined
     // In another cluster all topics have other ids.
     if (originalId === found.originalId) return offset
     // Each cluster has its own topic of this name, and the processor may return.
@@ -172,8 +178,7 @@ export class Changelog {
     this.#stamp = stampOf(program)
     const notes = offsets.map(({ metadata = '' }) => /^task (\d+), commit (\d+)/.exec(metadata))
     const commits = Math.max(
-      // The group may have been deleted with the changelog.
-      Number(firstId !== this.#topic.originalId),
+      0,
       ...notes.map((n) => (n?.[1] === `${this.#task}` ? Number(n[2]) : 0)),
     )
     this.#claimedCommits = commits
@@ -193,7 +198,9 @@ export class Changelog {
       throw new ProcessorError(
         `Another release has written '${this.#topic.name}': upgrade, or ${START_OVER}`,
       )
-    if (this.#commits >= commits && this.progress.sent.length === tasks) {
+    // The group may have been deleted with the changelog, and a mirror may predate a reset.
+    const isOwn = firstId === this.#topic.originalId
+    if (isOwn && this.#commits >= commits && this.progress.sent.length === tasks) {
       this.#checkOutputs(program)
       return
     }

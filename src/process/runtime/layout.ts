@@ -46,6 +46,8 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   readonly batchBytesMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
+  /** Whether retention leaves each key's last value. */
+  readonly keepsKeys: boolean
   readonly isTable: boolean
   readonly isValidated: boolean
   readonly isTiered: boolean
@@ -71,6 +73,7 @@ export function layoutOf({
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: settings['cleanup.policy']?.includes('compact') === true,
+    keepsKeys: settings['cleanup.policy'] === 'compact',
     isTable: isOn('table.enable'),
     isValidated: isOn('confluent.value.schema.validation'),
     isTiered: isOn(TIERED) || settings['storage.mode']?.includes('bucket') === true,
@@ -163,10 +166,16 @@ export class Layout {
       throw new ProcessorError(`A task can read ${INPUTS_MAX} partitions: set more 'tasks'.`)
   }
 
-  /** One of its own topics that a restore would lose, although it brings back an input. */
-  get unarchived(): string | undefined {
+  /** Names one of its own topics that can lose state, because it was made or changed by hand. */
+  get warning(): string | undefined {
     const own = [...this.#topics.values()].filter(({ name }) => name.startsWith(this.name + SUFFIX))
-    return TIERED in this.#tiering ? own.find(({ isTiered }) => !isTiered)?.name : undefined
+    for (const { name, keepsKeys, isTiered } of own) {
+      if (!keepsKeys)
+        return `Retention would delete state in '${name}': set cleanup.policy=compact.`
+      if (!isTiered && TIERED in this.#tiering)
+        return `A restore would lose '${name}': set ${TIERED}=true.`
+    }
+    return undefined
   }
 
   /** Throws a passing error if an input has been made anew, or has gained partitions. */

@@ -87,9 +87,7 @@ export class Member {
     await layout.begin()
     while (this.stored === undefined) await this.#register(layout, isRemote)
     await layout.complete(this.stored.tasks, isRemote, !this.stored.keepsQuotes)
-    const { unarchived } = layout
-    if (unarchived)
-      this.warn(`A restore would lose '${unarchived}': set remote.storage.enable=true.`)
+    if (layout.warning) this.warn(layout.warning)
     return layout
   }
 

@@ -24,6 +24,10 @@ const PROGRAMS_MAX = 100
 const graceOf = ({ timing }: Stateful): string =>
   timing?.graceMs ? `, with a grace of ${timing.graceMs} ms` : ''
 
+/** Whether only tables feed a step. They alone are read again for a new or returning one. */
+const isRefilled = (step: Step): boolean =>
+  [...upstreamOf([step])].every((one) => one.kind !== 'source' || one.isTable)
+
 /** Describes the steps. `format` makes this another program for the workers of commit 72061b47. */
 const graphOf = ({ steps }: Program): StepInfo[] =>
   steps.map((step, at) => ({
@@ -85,6 +89,9 @@ export function warningsAtStart(
       warnings.push(`The step '${name}' misses rows from now on, so no rollback can bring it back.`)
   }
   const [before, graph] = [new Map(former?.states), former?.steps ?? []]
+  for (const step of stepsOf(program, 'stateful'))
+    if (before.get(step.name)?.leftAt && !isRefilled(step))
+      warnings.push(`Step ${step.label} returns, and lacks the records that were read without it.`)
   const derived: Step[] = stepsOf(program, 'stateful').filter(
     ({ name, parts, tables }) =>
       (parts ?? tables?.some(({ kind }) => kind === 'stateless')) &&
@@ -249,9 +256,8 @@ export function successorOf(
         rename(label, `has the rows of ${one}`)
     for (const one of feeders.flat()) {
       if (one.kind !== 'stateful' || absenceOf(one.name) === absenceOf(step.name)) continue
-      // Only tables are read again, so a renamed total of streams would start from nothing.
-      const isRefilled = [...upstreamOf([one])].every((at) => at.kind !== 'source' || at.isTable)
-      const remedy = isRefilled ? 'give both new names' : 'leave it out'
+      // A renamed total of streams would start from nothing.
+      const remedy = isRefilled(one) ? 'give both new names' : 'leave it out'
       refuse(
         `Step ${label} would lack rows of ${one.label}, which has run without it: ${remedy}`,
         label,
