@@ -6,7 +6,7 @@ import type { Edit } from './load.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const TABLES = [
-  ...globSync('*.ts', { cwd: import.meta.dirname, exclude: ['*.test.ts', 'load.ts'] }),
+  ...globSync('*.ts', { cwd: import.meta.dirname, exclude: ['*.test.ts', 'found.ts', 'load.ts'] }),
   '../replication/core/mutants.ts',
 ]
 

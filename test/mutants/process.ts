@@ -1,4 +1,5 @@
 // Bugs in the fence, the commit and the operators of processors, each with the check that finds it.
+import { testedIn, type TestedMutant } from './archive.ts'
 import type { Mutant } from './load.ts'
 
 const edit = (file: string, find: string, replace: string): Mutant => [
@@ -65,3 +66,129 @@ export const RELEASE_MUTANTS = [
   ],
   ['the last workers do not drain', edit('runtime/worker', 'await this.#drain()', '')],
 ] as const
+
+const foundIn =
+  (entry: string) =>
+  (name: string, file: string, find: string, replace?: string): TestedMutant =>
+    testedIn(`process/${entry}`)(name, `process/${file}`, find, replace)
+const books = foundIn('bookkeeping')
+const changes = foundIn('changes')
+const losses = foundIn('losses')
+const tables = foundIn('tables')
+const LOG = 'runtime/changelog'
+const MEMBER = 'runtime/control/member'
+const SUCCESSION = 'runtime/control/succession'
+
+/** Each names the test that must fail with it. test/process/mutants.test.ts checks that. */
+export const RULE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
+  'entry-names-owner-of-records': books(
+    'stay with their program',
+    MEMBER,
+    'stored && (other !== undefined ||',
+    'stored && (false ||',
+  ),
+  'changed-offset-hides-records': books(
+    'are found after a change',
+    'runtime/control/handover',
+    'note ? found?.offset : undefined',
+    'found?.offset',
+  ),
+  'expired-offset-invents-records': books(
+    'are not invented',
+    'runtime/control/handover',
+    'steps.delete(record.key())',
+    'void 0',
+  ),
+  'any-program-follows-lost-table': books(
+    'only the last program',
+    MEMBER,
+    'other !== undefined && !stored',
+  ),
+  'position-holds-in-any-cluster': books(
+    'a position holds only',
+    LOG,
+    'if (originalId === found.originalId)',
+    'if (true)',
+  ),
+  'reset-holds-only-at-home': books(
+    "a reset's position",
+    'runtime/layout',
+    ' ?? starts[`${originalId} ${partition}`]',
+    '',
+  ),
+  'new-mirror-is-read-again': books(
+    'gives a stream no record twice',
+    LOG,
+    'stored[4] === found.originalId',
+  ),
+  'new-mirror-keeps-table-position': books('gives a table all rows', LOG, '!reader && ', ''),
+  'zero-id-names-one-topic': books('is another topic', LOG, 'HAS_ID.test(originalId)', 'true'),
+  'step-ignores-own-results': books(
+    'follows its records',
+    'runtime/runner',
+    'written.includes(feed.topic)',
+  ),
+  'batches-weigh-nothing': books(
+    'outputs that take turns',
+    'runtime/outbox',
+    'schemas[partition] !== target.registry',
+  ),
+  'table-is-read-again': changes('refuses with', SUCCESSION, 'repeated && shapes.has(step.name)'),
+  'mapped-rows-stay-in-silence': changes(
+    'warns of a table that keeps',
+    SUCCESSION,
+    'isTable && isMapped',
+  ),
+  'step-returns-in-silence': changes('warns of a returning step', SUCCESSION, '!isRefilled(step)'),
+  'siblings-pass-as-a-value': losses(
+    'siblings are not read',
+    'operators/topics',
+    'stored.headers.some(hasSiblings)',
+  ),
+  'lost-output-comes-back-empty': losses('a deleted output table', LOG, 'last === writer'),
+  'lost-state-starts-anew': losses('%s repeats nothing', LOG, 'isOwn && ', ''),
+  'changelog-from-before-reset-is-used': books(
+    'the mirror of a changelog',
+    LOG,
+    'isOwn && ',
+    '(isOwn || this.#commits > 0) && ',
+  ),
+  'any-policy-keeps-state': losses(
+    'a changelog that retention',
+    'runtime/layout',
+    "settings['cleanup.policy'] === 'compact'",
+    'true',
+  ),
+  'reset-repeats-in-silence': losses(
+    'a reset names an input that has the',
+    'admin',
+    'isOutput && hasRecords',
+  ),
+  'reset-forgets-in-silence': losses(
+    'a reset names an input that has lost',
+    'admin',
+    'start > 0 && offset <= start',
+  ),
+  'row-changes-are-sorted-by-time': tables(
+    "takes a row's changes",
+    'core/time/order',
+    'Number(read(item, id))',
+    '0',
+  ),
+  'early-record-finds-no-row': tables(
+    'has a row for a record',
+    'operators/table-join',
+    'low === 0 && early',
+  ),
+  'windows-are-added-in-silence': tables(
+    'tells at the start',
+    'operators/rows',
+    'feeders.some((one) => timing ?? isWindowTotal(one))',
+  ),
+  'null-is-mapped-to-a-row': tables(
+    'mapRows() writes',
+    'stream',
+    'item.isDeletion ? item.withValue(null)',
+    'item.isDeletion ? item',
+  ),
+}
