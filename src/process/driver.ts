@@ -1,6 +1,8 @@
 // Runs a program in memory, for tests. It uses the task of a real worker, with one partition for
 // each topic. Every call returns with all its results, and the clock moves only when told.
 import { bytesOfData, type Data, type NewRecord } from '../client/records.ts'
+// A bundle compresses better if it begins with the codecs.
+import { decodeText, encodeText, parseJson } from './core/values.ts'
 import { integer, timeOf } from './core/error.ts'
 import { targetsOf, type Program, type Written } from './core/graph.ts'
 import { planOf } from './core/plan.ts'
@@ -9,7 +11,6 @@ import { Item, type StreamRecord, type Window } from './core/record.ts'
 import type { Message } from './core/shuffle.ts'
 import { State, type Entry, type Range, type Store } from './core/state.ts'
 import { Task, type Stored } from './core/task.ts'
-import { decodeText, encodeText, parseJson } from './core/values.ts'
 import type { Format } from './operators/topics.ts'
 import { Processor } from './processor.ts'
 import { warningsAtStart } from './runtime/control/succession.ts'

@@ -6,10 +6,10 @@
 //
 // stream.ts builds a graph of the steps in operators/. core/ runs it without I/O, and runtime/
 // connects that to a cluster. Read core/task.ts, core/time/ and runtime/changelog.ts first.
+export { testDriver, type Result, type TestDriver } from './driver.ts'
 export { ProcessorError } from './core/error.ts'
 export type { Key, StreamRecord, Window } from './core/record.ts'
 export type { Counts } from './core/progress.ts'
-export { testDriver, type Result, type TestDriver } from './driver.ts'
 export type { Handlers, KeyContext, Timer } from './operators/custom.ts'
 export type { JoinType } from './operators/stream-join.ts'
 export type { Format, ReadOptions, Schema, WriteOptions } from './operators/topics.ts'

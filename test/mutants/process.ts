@@ -123,6 +123,7 @@ export const RULE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   ),
   'new-mirror-keeps-table-position': books('gives a table all rows', LOG, '!reader && ', ''),
   'zero-id-names-one-topic': books('is another topic', LOG, 'HAS_ID.test(originalId)', 'true'),
+  'truncation-is-silent': books('%s warns once', LOG, 'at >= known && end < offset'),
   'step-ignores-own-results': books(
     'follows its records',
     'runtime/runner',

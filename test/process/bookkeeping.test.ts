@@ -157,6 +157,33 @@ describe('a mirror that is copied again', () => {
   })
 })
 
+test.each(['from', 'table'] as const)(
+  '%s warns once if a link removes read records',
+  async (read) => {
+    const stage = new Fixture(broker)
+    const rewinds: { partition: number; end: number }[] = []
+    const asMirror: Options['fetch'] = async (url, init) => {
+      const response = await fetch(url, init)
+      if (!url.endsWith(`topics/${stage.input}`)) return response
+      return Response.json({ ...((await response.json()) as object), rewinds })
+    }
+    const warningsAfter = async (...added: typeof rewinds): Promise<string[]> => {
+      rewinds.push(...added)
+      await stage.words('a')
+      const app = stage.app({ tasks: 1, fetch: asMirror })
+      app[read](stage.input).to(stage.output)
+      await drain(app)
+      return stage.warnings.splice(0)
+    }
+    expect(await warningsAfter({ partition: 0, end: 0 })).toEqual([])
+    expect(await warningsAfter({ partition: 0, end: 1 }, { partition: 1, end: 0 })).toEqual([])
+    expect(await warningsAfter({ partition: 0, end: 1 })).toEqual([
+      expect.stringContaining('was truncated by a link'),
+    ])
+    expect(await warningsAfter()).toEqual([])
+  },
+)
+
 describe('a step', () => {
   test('follows its records through a topic that it writes and reads', async () => {
     const stage = new Fixture(broker)

@@ -43,15 +43,22 @@ const REPLAY_RETRY_MS = 500
 
 type Tenure = readonly [owner: number, lastCommit: number]
 
+/** `atMs` is when the offset was the end. `rewinds` counts the partition's truncations so far. */
+type Position = readonly [
+  offset: number,
+  id: string,
+  changelogId: string,
+  atMs?: number,
+  originalId?: string,
+  rewinds?: number,
+]
+
 interface Checkpoint {
   format: number
   /** The newest first. Commits are numbered from 1 across all owners. */
   lineage: readonly Tenure[]
-  /** By `positionName`: with the ids of the topic and the changelog, and when it was the end. */
-  readonly positions: Record<
-    string,
-    readonly [offset: number, id: string, changelogId: string, atMs?: number, originalId?: string]
-  >
+  /** By `positionName`. */
+  readonly positions: Record<string, Position>
   progress: Progress
   /** By the label of a table. */
   placements?: Record<string, Placement>
@@ -79,6 +86,9 @@ const parse = <T>(text: string | null | undefined): T | null => JSON.parse(text 
 
 const descends = (checkpoint: Checkpoint | null, [owner, commit]: Tenure): boolean =>
   checkpoint?.lineage.some((one) => one[0] === owner && one[1] >= commit) === true
+
+const rewindsIn = (rewinds: TopicLayout['rewinds'], partition: number): typeof rewinds =>
+  rewinds.filter((one) => one.partition === partition)
 
 /** One owner's hold on a task's changelog. After any error it must be closed. */
 export class Changelog {
@@ -159,6 +169,17 @@ export class Changelog {
     return isCompacted ? (Date.now() - (stored[3] ?? Infinity)) / Math.max(tombstoneMs, 1000) : 0
   }
 
+  /** Whether a link has removed records below the committed position since that commit. */
+  isRewound({ source: { topic, reader }, partition }: Input): boolean {
+    const [offset = 0, id, , , , known = Infinity] =
+      this.#checkpoint.positions[positionName(topic, partition, reader)] ?? []
+    const found = this.#layout.topic(topic)
+    return (
+      id === found.id &&
+      rewindsIn(found.rewinds, partition).some(({ end }, at) => at >= known && end < offset)
+    )
+  }
+
   /**
    * Takes the task over and loads its state. `confirm` throws if the lease is lost. `firstId` is
    * the task's changelog at its first lease.
@@ -233,8 +254,9 @@ export class Changelog {
       const place = positionName(topic, partition)
       if (offset < 0) continue
       const atMs = isAtEnd ? nowMs : (checkpoint.positions[name]?.[3] ?? nowMs)
-      const { id, originalId } = this.#layout.topic(topic)
-      checkpoint.positions[name] = [offset, id, this.#topic.id, atMs, originalId]
+      const { id, originalId, rewinds } = this.#layout.topic(topic)
+      const { length } = rewindsIn(rewinds, partition)
+      checkpoint.positions[name] = [offset, id, this.#topic.id, atMs, originalId, length]
       if (offset < (lowest.get(place)?.offset ?? Infinity))
         lowest.set(place, { topic, partition, offset, expected: this.#offsets.get(place) ?? null })
     }

@@ -39,10 +39,14 @@ export const shuffleTopicOf = (name: string): string => `${name}${SUFFIX}.shuffl
 /** Returns the name of a task's changelog. */
 export const stateTopicOf = (name: string, task: number): string => `${name}${SUFFIX}.state-${task}`
 
+type Rewind = Readonly<Record<'partition' | 'end', number>>
+
 /** The facts of a topic that a task needs. */
 export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   /** Equal in all copies that links have made, which have the same offsets. */
   readonly originalId: string
+  /** The ends to which links have truncated its partitions, the earliest first. */
+  readonly rewinds: readonly Rewind[]
   readonly batchBytesMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
@@ -62,14 +66,16 @@ export function layoutOf({
   originalId = id,
   name,
   partitions,
+  rewinds = [],
   settings,
-}: Topic & { readonly originalId?: string }): TopicLayout {
+}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
   const isOn = (setting: string): boolean => settings[setting]?.trim().toLowerCase() === 'true'
   return {
     id,
     originalId,
     name,
     partitions,
+    rewinds,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: settings['cleanup.policy']?.includes('compact') === true,

@@ -175,9 +175,10 @@ export class Runner {
           : undefined,
       })
       const share = changelog.awayShare(input)
-      const cause =
-        share === Infinity ? 'was made anew' : 'was unread for longer than its delete.retention.ms'
-      if (share > 1)
+      let cause = share > 1 && 'was unread for longer than its delete.retention.ms'
+      if (share === Infinity) cause = 'was made anew'
+      if (changelog.isRewound(input)) cause = 'was truncated by a link'
+      if (cause)
         deps.member.warn(
           `The topic of ${source.label} ${cause}, so the steps after it may keep rows that ` +
             'are gone: give them new names, or reset the processor.',
