@@ -138,7 +138,13 @@ export const RULE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'mapped-rows-stay-in-silence': changes(
     'warns of a table that keeps',
     SUCCESSION,
-    'isTable && isMapped',
+    'isTable && hasRows',
+  ),
+  'removed-filter-is-silent': changes(
+    'warns that a removed',
+    SUCCESSION,
+    '[graph, stored?.steps',
+    '[stored?.steps',
   ),
   'step-returns-in-silence': changes('warns of a returning step', SUCCESSION, '!isRefilled(step)'),
   'siblings-pass-as-a-value': losses(

@@ -6,6 +6,7 @@ import { startBroker } from '../../src/main.ts'
 import { Processor } from '../../src/process/processor.ts'
 import type { ProgramInfo } from '../../src/process/runtime/control/roster.ts'
 import { successorOf, warningsAtStart } from '../../src/process/runtime/control/succession.ts'
+import type { Stream } from '../../src/process/stream.ts'
 import { runCli } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
 import { SMALL, Fixture, countsUpTo, isCommit, type Options } from './fixture.ts'
@@ -78,6 +79,24 @@ describe('successorOf()', () => {
       (app) => app.table('t').toTable('out'),
       (app) => app.table('t').where(Boolean).toTable('out'),
     )
+    expect(warnings).toEqual([expect.stringContaining('The rows in toTable(out) stay')])
+  })
+
+  test.each<[string, (rows: Stream<unknown>, app: Processor) => unknown]>([
+    ['toTable(out)', (rows) => rows.toTable('out')],
+    ['joinTable(j)', (rows, app) => app.from('in').map(Boolean).joinTable('j', rows)],
+    ['joinRows(j)', (rows, app) => rows.joinRows('j', app.table('u'))],
+  ])('warns that a removed filter leaves its gaps in %s', (label, build) => {
+    const plain: Build = (app) => build(app.table('t'), app)
+    follow((app) => build(app.table('t').where(Boolean), app), plain)
+    expect(warnings).toEqual([expect.stringContaining(`The rows in ${label} stay`)])
+    follow(plain, (app) => [plain(app), nothing(app)])
+    expect(warnings).toEqual([])
+  })
+
+  test('warns that a rollback leaves the rows of a join in the output', () => {
+    const plain: Build = (app) => app.table('t').toTable('out')
+    follow(plain, (app) => app.table('t').joinRows('j', app.table('u')).toTable('out'), plain)
     expect(warnings).toEqual([expect.stringContaining('The rows in toTable(out) stay')])
   })
 

@@ -93,6 +93,9 @@ export const startIn = (
   partition: number,
 ): number | undefined => starts[`${id} ${partition}`] ?? starts[`${originalId} ${partition}`]
 
+const describe = (gateway: Gateway, name: string, step: string | undefined): Promise<Topic> =>
+  gateway.json(pathOf(name), { purpose: `describe the topic '${name}'`, step })
+
 interface Wanted extends NewTopic {
   readonly step?: string | undefined
   readonly isTable?: boolean | undefined
@@ -186,9 +189,8 @@ export class Layout {
 
   /** Throws a passing error if an input has been made anew, or has gained partitions. */
   async confirmInputs(gateway: Gateway): Promise<void> {
-    const checks = stepsOf(this.#program, 'source').map(async ({ topic, label: step }) => {
-      const call = { purpose: `describe the topic '${topic}'`, step }
-      const { id, partitions } = await gateway.json<Topic>(pathOf(topic), call)
+    const checks = stepsOf(this.#program, 'source').map(async ({ topic, label }) => {
+      const { id, partitions } = await describe(gateway, topic, label)
       const known = this.topic(topic)
       if (id !== known.id || partitions !== known.partitions)
         throw passing(`The topic '${topic}' has changed`)
@@ -238,8 +240,7 @@ export class Layout {
   }
 
   async #find(name: string, step: string | undefined): Promise<TopicLayout | null> {
-    const call = { purpose: `describe the topic '${name}'`, step }
-    const topic = await this.#gateway.json<Topic>(pathOf(name), call).catch(orMissing)
+    const topic = await describe(this.#gateway, name, step).catch(orMissing)
     if (topic !== null) this.#topics.set(name, layoutOf(topic))
     return topic && this.topic(name)
   }

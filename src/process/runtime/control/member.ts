@@ -5,6 +5,8 @@ import type { Change } from '../../../client/table/entry.ts'
 import { ProcessorError } from '../../core/error.ts'
 import type { Program } from '../../core/graph.ts'
 import { planOf } from '../../core/plan.ts'
+// A bundle compresses better with this before the runtime.
+import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
 import { orMissing, passing, refusalOf, type Gateway } from '../gateway.ts'
 import { Layout, SUFFIX, stateTopicOf } from '../layout.ts'
 import type { Row } from '../remote.ts'
@@ -13,7 +15,6 @@ import { fenceAtRest, isStamped, offsetsOf, otherVersionIn } from './handover.ts
 import { warningsOf } from './report.ts'
 import { readRoster } from './roster.ts'
 import type { Identity, ProgramInfo, Roster, TaskInfo, WorkerInfo } from './roster.ts'
-import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
 
 /** A lease lasts for five renewals. */
 const MISSED_RENEWALS_MAX = 4

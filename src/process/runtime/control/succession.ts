@@ -64,6 +64,18 @@ export const addingSteps = (program: Program, stored: ProgramInfo | undefined): 
     ({ name, regroups }) => regroups && stored?.inherited?.includes(name),
   )
 
+/** Whether a step gets its rows from a function, or an output from anything but a source. */
+const isMappedIn = (graph: readonly StepInfo[], label: string): boolean =>
+  graph.some(
+    (one) =>
+      one.label === label &&
+      one.inputs.some(
+        (at, side) =>
+          (side > 0 || !label.startsWith('joinTable')) &&
+          ['stateless', one.kind === 'sink' && 'stateful'].includes(graph[at]?.kind ?? ''),
+      ),
+  )
+
 /** The sentences for the start of a program, whose entry follows `former`. */
 export function warningsAtStart(
   program: Program,
@@ -91,18 +103,18 @@ export function warningsAtStart(
   const [before, graph] = [new Map(former?.states), former?.steps ?? []]
   for (const step of stepsOf(program, 'stateful'))
     if (before.get(step.name)?.leftAt && !isRefilled(step))
-      warnings.push(`Step ${step.label} returns, and lacks the records that were read without it.`)
+      warnings.push(`Step ${step.label} returns, and lacks the records since it has left.`)
+  // A function that is gone has left its rows too.
+  const isMapped = (label: string): boolean =>
+    [graph, stored?.steps ?? []].some((steps) => isMappedIn(steps, label))
   const derived: Step[] = stepsOf(program, 'stateful').filter(
-    ({ name, parts, tables }) =>
-      (parts ?? tables?.some(({ kind }) => kind === 'stateless')) &&
-      former?.shapes.some(([known]) => known === name),
+    ({ name, label, parts, tables }) =>
+      (parts ?? (tables && isMapped(label))) && former?.shapes.some(([known]) => known === name),
   )
   for (const step of stepsOf(program, 'sink')) {
-    const { topic, inputs, isTable } = step
-    const isMapped =
-      inputs[0]?.kind === 'stateless' &&
-      feedersOf(inputs).some((one) => one.kind === 'source' && one.isTable)
-    if (isTable && isMapped && before.has(`>${topic}`)) derived.push(step)
+    const { label, topic, inputs, isTable } = step
+    const hasRows = feedersOf(inputs).some((one) => one.kind === 'source' && one.isTable)
+    if (isTable && hasRows && isMapped(label) && before.has(`>${topic}`)) derived.push(step)
   }
   // No program can tell whether a function has changed: it may depend on any variable.
   if (derived.length > 0 && stored?.serial !== (former?.serial ?? 0))
