@@ -39,13 +39,19 @@ export const shuffleTopicOf = (name: string): string => `${name}${SUFFIX}.shuffl
 /** Returns the name of a task's changelog. */
 export const stateTopicOf = (name: string, task: number): string => `${name}${SUFFIX}.state-${task}`
 
+type Rewind = Readonly<Record<'partition' | 'end', number>>
+
 /** The facts of a topic that a task needs. */
 export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   /** Equal in all copies that links have made, which have the same offsets. */
   readonly originalId: string
+  /** The ends to which links have truncated its partitions, the earliest first. */
+  readonly rewinds: readonly Rewind[]
   readonly batchBytesMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
+  /** Whether retention leaves each key's last value. */
+  readonly keepsKeys: boolean
   readonly isTable: boolean
   readonly isValidated: boolean
   readonly isTiered: boolean
@@ -60,17 +66,20 @@ export function layoutOf({
   originalId = id,
   name,
   partitions,
+  rewinds = [],
   settings,
-}: Topic & { readonly originalId?: string }): TopicLayout {
+}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
   const isOn = (setting: string): boolean => settings[setting]?.trim().toLowerCase() === 'true'
   return {
     id,
     originalId,
     name,
     partitions,
+    rewinds,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: settings['cleanup.policy']?.includes('compact') === true,
+    keepsKeys: settings['cleanup.policy'] === 'compact',
     isTable: isOn('table.enable'),
     isValidated: isOn('confluent.value.schema.validation'),
     isTiered: isOn(TIERED) || settings['storage.mode']?.includes('bucket') === true,
@@ -83,6 +92,9 @@ export const startIn = (
   { id, originalId }: TopicLayout,
   partition: number,
 ): number | undefined => starts[`${id} ${partition}`] ?? starts[`${originalId} ${partition}`]
+
+const describe = (gateway: Gateway, name: string, step: string | undefined): Promise<Topic> =>
+  gateway.json(pathOf(name), { purpose: `describe the topic '${name}'`, step })
 
 interface Wanted extends NewTopic {
   readonly step?: string | undefined
@@ -163,17 +175,22 @@ export class Layout {
       throw new ProcessorError(`A task can read ${INPUTS_MAX} partitions: set more 'tasks'.`)
   }
 
-  /** One of its own topics that a restore would lose, although it brings back an input. */
-  get unarchived(): string | undefined {
+  /** Names one of its own topics that can lose state, because it was made or changed by hand. */
+  get warning(): string | undefined {
     const own = [...this.#topics.values()].filter(({ name }) => name.startsWith(this.name + SUFFIX))
-    return TIERED in this.#tiering ? own.find(({ isTiered }) => !isTiered)?.name : undefined
+    for (const { name, keepsKeys, isTiered } of own) {
+      if (!keepsKeys)
+        return `Retention would delete state in '${name}': set cleanup.policy=compact.`
+      if (!isTiered && TIERED in this.#tiering)
+        return `A restore would lose '${name}': set ${TIERED}=true.`
+    }
+    return undefined
   }
 
   /** Throws a passing error if an input has been made anew, or has gained partitions. */
   async confirmInputs(gateway: Gateway): Promise<void> {
-    const checks = stepsOf(this.#program, 'source').map(async ({ topic, label: step }) => {
-      const call = { purpose: `describe the topic '${topic}'`, step }
-      const { id, partitions } = await gateway.json<Topic>(pathOf(topic), call)
+    const checks = stepsOf(this.#program, 'source').map(async ({ topic, label }) => {
+      const { id, partitions } = await describe(gateway, topic, label)
       const known = this.topic(topic)
       if (id !== known.id || partitions !== known.partitions)
         throw passing(`The topic '${topic}' has changed`)
@@ -223,8 +240,7 @@ export class Layout {
   }
 
   async #find(name: string, step: string | undefined): Promise<TopicLayout | null> {
-    const call = { purpose: `describe the topic '${name}'`, step }
-    const topic = await this.#gateway.json<Topic>(pathOf(name), call).catch(orMissing)
+    const topic = await describe(this.#gateway, name, step).catch(orMissing)
     if (topic !== null) this.#topics.set(name, layoutOf(topic))
     return topic && this.topic(name)
   }

@@ -24,6 +24,10 @@ const PROGRAMS_MAX = 100
 const graceOf = ({ timing }: Stateful): string =>
   timing?.graceMs ? `, with a grace of ${timing.graceMs} ms` : ''
 
+/** Whether only tables feed a step. They alone are read again for a new or returning one. */
+const isRefilled = (step: Step): boolean =>
+  [...upstreamOf([step])].every((one) => one.kind !== 'source' || one.isTable)
+
 /** Describes the steps. `format` makes this another program for the workers of commit 72061b47. */
 const graphOf = ({ steps }: Program): StepInfo[] =>
   steps.map((step, at) => ({
@@ -60,6 +64,18 @@ export const addingSteps = (program: Program, stored: ProgramInfo | undefined): 
     ({ name, regroups }) => regroups && stored?.inherited?.includes(name),
   )
 
+/** Whether a step gets its rows from a function, or an output from anything but a source. */
+const isMappedIn = (graph: readonly StepInfo[], label: string): boolean =>
+  graph.some(
+    (one) =>
+      one.label === label &&
+      one.inputs.some(
+        (at, side) =>
+          (side > 0 || !label.startsWith('joinTable')) &&
+          ['stateless', one.kind === 'sink' && 'stateful'].includes(graph[at]?.kind ?? ''),
+      ),
+  )
+
 /** The sentences for the start of a program, whose entry follows `former`. */
 export function warningsAtStart(
   program: Program,
@@ -85,17 +101,20 @@ export function warningsAtStart(
       warnings.push(`The step '${name}' misses rows from now on, so no rollback can bring it back.`)
   }
   const [before, graph] = [new Map(former?.states), former?.steps ?? []]
+  for (const step of stepsOf(program, 'stateful'))
+    if (before.get(step.name)?.leftAt && !isRefilled(step))
+      warnings.push(`Step ${step.label} returns, and lacks the records since it has left.`)
+  // A function that is gone has left its rows too.
+  const isMapped = (label: string): boolean =>
+    [graph, stored?.steps ?? []].some((steps) => isMappedIn(steps, label))
   const derived: Step[] = stepsOf(program, 'stateful').filter(
-    ({ name, parts, tables }) =>
-      (parts ?? tables?.some(({ kind }) => kind === 'stateless')) &&
-      former?.shapes.some(([known]) => known === name),
+    ({ name, label, parts, tables }) =>
+      (parts ?? (tables && isMapped(label))) && former?.shapes.some(([known]) => known === name),
   )
   for (const step of stepsOf(program, 'sink')) {
-    const { topic, inputs, isTable } = step
-    const isMapped =
-      inputs[0]?.kind === 'stateless' &&
-      feedersOf(inputs).some((one) => one.kind === 'source' && one.isTable)
-    if (isTable && isMapped && before.has(`>${topic}`)) derived.push(step)
+    const { label, topic, inputs, isTable } = step
+    const hasRows = feedersOf(inputs).some((one) => one.kind === 'source' && one.isTable)
+    if (isTable && hasRows && isMapped(label) && before.has(`>${topic}`)) derived.push(step)
   }
   // No program can tell whether a function has changed: it may depend on any variable.
   if (derived.length > 0 && stored?.serial !== (former?.serial ?? 0))
@@ -249,9 +268,8 @@ export function successorOf(
         rename(label, `has the rows of ${one}`)
     for (const one of feeders.flat()) {
       if (one.kind !== 'stateful' || absenceOf(one.name) === absenceOf(step.name)) continue
-      // Only tables are read again, so a renamed total of streams would start from nothing.
-      const isRefilled = [...upstreamOf([one])].every((at) => at.kind !== 'source' || at.isTable)
-      const remedy = isRefilled ? 'give both new names' : 'leave it out'
+      // A renamed total of streams would start from nothing.
+      const remedy = isRefilled(one) ? 'give both new names' : 'leave it out'
       refuse(
         `Step ${label} would lack rows of ${one.label}, which has run without it: ${remedy}`,
         label,
