@@ -42,12 +42,10 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     '< Infinity',
   ),
   'two-faults-count-as-one': rare('Two short faults', FILTER, '!this.recall.hasFailed', 'true'),
-  'recall-holds-the-thread': rare(
-    'A leader lets other work run',
-    RECALL,
-    'nextTurn(ports.clock)',
-    'Promise.resolve()',
-  ),
+  'recall-holds-the-thread': {
+    scenario: 'A leader lets other work run',
+    edits: [{ file: 'src/broker/cluster-log/scan.ts', find: 'await nextTurn(clock)', replace: '' }],
+  },
   'events-take-any-memory': rare(
     'A full memory',
     'broker/leaders',

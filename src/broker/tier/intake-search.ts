@@ -2,8 +2,6 @@
 // partition forgets their producers within seconds, and would then append them again. The stored
 // batches still carry the producer's id, epoch and sequence.
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
-import { nextTurn } from '../../base/slices.ts'
-import { MiB } from '../../base/units.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compression } from '../../ports/compression.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
@@ -13,6 +11,7 @@ import * as header from '../../record/header.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import { visitBatches } from '../cluster-log/scan.ts'
 import { DECOMPRESSED_BYTES_MAX } from './intake-router.ts'
 
 /** Dependencies of `findAppended`. */
@@ -60,17 +59,10 @@ export async function findAppended(
     try {
       if (fromMs >= 0) from = await log.offsetAt(target, fromMs, UNCOMMITTED)
       if (from < end - OFFSETS_MAX) warn(`Only the newest ${OFFSETS_MAX} offsets were searched`)
-      for (from = Math.max(from, end - OFFSETS_MAX); from < end;) {
-        await nextTurn(clock)
-        const read = await log.read(target, { from, bytesMax: MiB / 2, waitMs: 0 }, UNCOMMITTED)
-        try {
-          for (const part of read.parts) match(deps.compression, part, sought, found)
-        } finally {
-          read.release()
-        }
-        if (read.nextOffset <= from) throw new OperatingError('retry', 'The leader has changed')
-        from = read.nextOffset
-      }
+      for (from = Math.max(from, end - OFFSETS_MAX); from < end;)
+        from = await visitBatches(deps, target, from, (view) =>
+          match(deps.compression, view, sought, found),
+        )
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
       // Damage or an unreachable archive must not hold up the intake for ever.

@@ -10,10 +10,9 @@
 import { assert } from '../../../base/assert.ts'
 import { equalBytes } from '../../../base/bytes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../../base/errors.ts'
-import { nextTurn } from '../../../base/slices.ts'
-import { MiB } from '../../../base/units.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
+import { visitBatches } from '../../../broker/cluster-log/scan.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
 import { EVENTS_TOPIC } from '../../../cluster/topic-name.ts'
 import { DECOMPRESSED_MAX } from '../../../log/compaction/filter.ts'
@@ -205,29 +204,20 @@ export class Recall {
   ): Promise<{ readonly to: number; readonly records: number }> {
     const { log, ports } = this.#deps
     const source = { compression: ports.compression, decompressedMax: DECOMPRESSED_MAX }
-    // A cached log needs no I/O, so nothing else would run until its end.
-    await nextTurn(ports.clock)
-    const read = await log.read(target, { from, bytesMax: MiB / 2, waitMs: 0 }, UNCOMMITTED)
     let records = 0
-    try {
-      for (const part of read.parts) {
-        for (let at = 0; at < part.length; at += header.batchLength(part, at)) {
-          records += header.recordCount(part, at)
-          // Kafka's idempotent and transactional producers write no events.
-          const producerId = header.producerId(part, at)
-          if (producerId >= 0 && producerId < NAMED_PRODUCER_ID_MIN) continue
-          try {
-            for (const record of readBatch(part, at, source)) visit(record)
-          } catch (error) {
-            // A link copies batches without reading them. No broker has built this one.
-            if (!(error instanceof FormatError)) throw error
-          }
-        }
+    const to = await visitBatches({ log, clock: ports.clock }, target, from, (batchView) => {
+      records += header.recordCount(batchView, 0)
+      // Kafka's idempotent and transactional producers write no events.
+      const producerId = header.producerId(batchView, 0)
+      if (producerId >= 0 && producerId < NAMED_PRODUCER_ID_MIN) return
+      try {
+        for (const record of readBatch(batchView, 0, source)) visit(record)
+      } catch (error) {
+        // A link copies batches without reading them. No broker has built this one.
+        if (!(error instanceof FormatError)) throw error
       }
-    } finally {
-      read.release()
-    }
-    if (read.nextOffset > from && this.isLeading) return { to: read.nextOffset, records }
+    })
+    if (this.isLeading) return { to, records }
     throw new OperatingError('retry', 'The leader has changed')
   }
 
