@@ -15,7 +15,7 @@ import type { Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import { putChecksum } from '../../src/record/builder.ts'
 import * as header from '../../src/record/header.ts'
-import { producerIdFrom } from '../../src/record/named-producers.ts'
+import { markInDoubt, producerIdFrom } from '../../src/record/named-producers.ts'
 import type { SectionSource } from '../../src/record/section.ts'
 import type { IntakeStore } from '../../src/tier/intake/inbox.ts'
 import type { IntakeName } from '../../src/tier/intake/intake-keys.ts'
@@ -58,6 +58,14 @@ export function appendInTurn<T>(
   append: () => Promise<T>,
 ): Promise<T> {
   return withRetries({ clock, attemptsMax: 7, isRetryable: isGap }, TURN_BACKOFF, append)
+}
+
+/** The earlier history of a request. */
+export interface Arrival {
+  /** The object that it must follow. */
+  readonly after?: IntakeName | undefined
+  /** Whether a broker may have appended it. */
+  readonly isInDoubt?: boolean
 }
 
 /** Writes produce requests to the bucket. */
@@ -107,7 +115,7 @@ export class Intake {
     topic: CachedTopic,
     idempotency: Idempotency | null,
     parts: readonly { readonly partition: number; readonly records: Records }[],
-    after?: IntakeName,
+    { after, isInDoubt = false }: Arrival = {},
   ): Promise<string> {
     const batches: IntakeBatch[] = []
     for (const { partition, records } of parts) {
@@ -115,6 +123,7 @@ export class Intake {
       else batches.push(...(await this.#idempotentBatches(topic, idempotency, partition, records)))
     }
     for (const batch of batches) checkBatch(this.#deps, topic, batch)
+    if (isInDoubt) for (const { bytes } of batches) markInDoubt(bytes)
     return this.#deps.inbox.put(topic.info.id, batches, after)
   }
 
@@ -123,7 +132,7 @@ export class Intake {
     topic: CachedTopic,
     partition: number,
     batch: Uint8Array,
-    after?: IntakeName,
+    { after, isInDoubt = false }: Arrival = {},
   ): Promise<string> {
     const { crypto, inbox } = this.#deps
     checkBatch(this.#deps, topic, { partition, bytes: batch })
@@ -135,6 +144,7 @@ export class Intake {
       view.setInt32(header.Field.baseSequence, 0)
       putChecksum(bytes, crypto)
     }
+    if (isInDoubt) markInDoubt(bytes)
     return inbox.put(topic.info.id, [{ partition, bytes }], after)
   }
 

@@ -141,7 +141,7 @@ export class ProduceHandler {
       await this.#topics.requirePartition(target, topic)
       return this.#appendOrStore(context, options, mode, {
         append: () => this.#appendBatch(context, options, target, body),
-        take: (intake) => intake.acceptBatch(topic, target, body, after),
+        take: (intake, isInDoubt) => intake.acceptBatch(topic, target, body, { after, isInDoubt }),
         isIdempotent: body.length >= HEADER_BYTES && isIdempotent(body),
       })
     }
@@ -164,7 +164,8 @@ export class ProduceHandler {
         relay !== undefined && parts.length > 1 && hasAsciiHeaders(context)
           ? this.#relay(relay, context, body)
           : this.#appendParts(options, parts),
-      take: (intake) => intake.accept(topic, options.idempotency, parts, after),
+      take: (intake, isInDoubt) =>
+        intake.accept(topic, options.idempotency, parts, { after, isInDoubt }),
       isIdempotent: options.idempotency !== null,
     })
   }
@@ -202,7 +203,7 @@ export class ProduceHandler {
     mode: Mode,
     actions: {
       readonly append: () => Promise<AppendedRange[] | Response>
-      readonly take: (intake: Intake) => Promise<string>
+      readonly take: (intake: Intake, isInDoubt: boolean) => Promise<string>
       readonly isIdempotent: boolean
     },
   ): Promise<Response> {
@@ -224,7 +225,7 @@ export class ProduceHandler {
     if (intake === null) throw badRequest("This gateway has no intake: omit '?mode=intake'.")
     // A failed append has already shown the topic's id to any broker that answers.
     if (mode === 'intake') await this.#topics.confirm(topic, callOf(context, this.#deps.clock))
-    const receipt = await actions.take(intake).catch((error: unknown) => {
+    const receipt = await actions.take(intake, unknownOutcome !== null).catch((error: unknown) => {
       throw unknownOutcome ?? error
     })
     const location = `/v1/receipts/${receipt}`

@@ -21,6 +21,18 @@ const FOLLOWS_LOG = -2
 export const followsLog = (batch: Uint8Array): boolean =>
   header.leaderEpoch(batch, 0) === FOLLOWS_LOG
 
+/** A gateway puts this there if it stores a batch in the intake that a broker may have appended. */
+const IN_DOUBT = -4
+
+/** Whether the log may have a batch of the intake already. One that follows the log has tried it. */
+export const isInDoubt = (batch: Uint8Array): boolean =>
+  followsLog(batch) || header.leaderEpoch(batch, 0) === IN_DOUBT
+
+/** Makes `isInDoubt` true. The checksum does not cover the mark, and older brokers ignore it. */
+export function markInDoubt(batch: Uint8Array): void {
+  if (!followsLog(batch)) header.putInt32(batch, header.Field.leaderEpoch, IN_DOUBT)
+}
+
 /** Derives a producer id from eight random or hashed bytes. */
 export function producerIdFrom(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset)

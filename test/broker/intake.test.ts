@@ -6,11 +6,14 @@ import { BATCH_TYPE } from '../../edge/media-types.ts'
 import { PRODUCERS_MAX } from '../../src/log/state/partition-state.ts'
 import { startBroker, type RunningBroker } from '../../src/main.ts'
 import { createClock } from '../../src/platform/clock.ts'
+import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import type { TopicInfo } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
-import { NAMED_PRODUCER_ID_MIN } from '../../src/record/named-producers.ts'
+import { buildBatch } from '../../src/record/builder.ts'
+import { NAMED_PRODUCER_ID_MIN, markInDoubt } from '../../src/record/named-producers.ts'
+import { encodeWrite, producerOf } from '../../src/services/tables/core/conflicts/stored-write.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
 import { testFolder } from '../support/scratch.ts'
 import { Client } from './fixture.ts'
@@ -106,6 +109,59 @@ it.each(['CreateTime', 'LogAppendTime'])(
       expect(await statuses()).toMatchObject(
         [0, PRODUCERS_MAX + 1000].map((baseOffset) => ({ partitions: [{ baseOffset }] })),
       )
+      await store.close()
+    } finally {
+      await broker.close()
+    }
+  },
+)
+
+it.each(['a restart', 'a lost response'])(
+  'a put from the intake does not revive its key after %s in a busy table',
+  async (cause) => {
+    const dataDir = testFolder()
+    let broker = await startIn(dataDir)
+    const send = (method: string, path: string, body?: string, headers = {}): Promise<Response> =>
+      fetch(`${urlOf(broker)}/tables/orders${path}`, { method, headers, body: body ?? null })
+    try {
+      await send('PUT', '', JSON.stringify({ conflicts: 'siblings', partitions: 1 }))
+      const { id, store } = await topicIn(broker, dataDir)
+      const inbox = new Inbox({ store, clock: createClock(), crypto })
+      const writeOf = (key: string): Uint8Array => {
+        const value = { bytes: utf8.encode('tea'), contentType: 'text/plain' }
+        const change = { kind: 'put', key: utf8.encode(key), value } as const
+        const write = {
+          change,
+          acceptedMs: Date.now(),
+          producerId: producerOf(crypto, key, change),
+        }
+        return encodeWrite(write, { crypto, compression: createCompression() })
+      }
+      const committed = (receipt: string, baseOffset: number): Promise<void> =>
+        vi.waitFor(async () => {
+          expect(await inbox.status(receipt)).toMatchObject({ partitions: [{ baseOffset }] })
+        }, 20_000)
+      await committed(await inbox.put(id, [{ partition: 0, bytes: writeOf('first') }]), 0)
+      const request = [{ partition: 0, bytes: writeOf('cart') }]
+      const headers = { 'content-type': 'text/plain', 'idempotency-key': 'cart' }
+      await send('PUT', '/keys/cart', 'tea', headers)
+      await send('DELETE', '/keys/cart', undefined, { 'if-match': '"1"' })
+      const client = await Client.connect(broker.kafka)
+      const produceAt = (at: number) => {
+        const record = { key: utf8.encode('other'), value: null, timestampMs: Date.now() }
+        const sender = { producerId: NAMED_PRODUCER_ID_MIN + at, producerEpoch: 0, baseSequence: 0 }
+        const batch = buildBatch([record], sender, { crypto, compression: createCompression() })
+        return produce(client, { name: 'orders', topicId: id }, batch)
+      }
+      for (let at = 0; at <= PRODUCERS_MAX + 500; at += 500)
+        await Promise.all(Array.from({ length: 500 }, (_, i) => produceAt(at + i)))
+      await client.close()
+      if (cause === 'a restart') await broker.close()
+      else for (const { bytes } of request) markInDoubt(bytes)
+      const receipt = await inbox.put(id, request)
+      if (cause === 'a restart') broker = await startIn(dataDir)
+      await committed(receipt, 1)
+      expect((await send('GET', '/keys/cart')).status).toBe(404)
       await store.close()
     } finally {
       await broker.close()

@@ -4,6 +4,7 @@ import { Hono } from 'hono'
 import { describe, expect, it } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
+import { BATCH_TYPE } from '../../edge/media-types.ts'
 import { receiptRoutes } from '../../edge/routes/receipts.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { createClock } from '../../src/platform/clock.ts'
@@ -11,6 +12,7 @@ import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import type { Upstream } from '../../src/ports/upstream.ts'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
+import { isInDoubt } from '../../src/record/named-producers.ts'
 import { Drain } from '../../src/tier/intake/drain.ts'
 import { Inbox } from '../../src/tier/intake/inbox.ts'
 import { receiptOf } from '../../src/tier/intake/intake-keys.ts'
@@ -31,9 +33,15 @@ interface Fixture {
    * first partition and 'lost' for the others.
    */
   brokers: 'up' | 'down' | 'lost' | 'split'
-  post(body: string, headers?: Record<string, string>, query?: string): Promise<Response>
+  post(
+    body: string | Uint8Array<ArrayBuffer>,
+    headers?: Record<string, string>,
+    query?: string,
+  ): Promise<Response>
   look(receipt: string): Promise<unknown>
   drain(): Promise<unknown>
+  /** For each drained batch, whether the gateway has marked it as possibly appended. */
+  readonly doubts: boolean[]
   values(): Promise<string[]>
 }
 
@@ -70,11 +78,13 @@ async function open(partitions = 1): Promise<Fixture> {
     isOurs: () => Promise.resolve(true),
     append: (topicId, { partition, bytes }) => {
       expect(topicId).toBe(id)
+      stage.doubts.push(isInDoubt(bytes))
       return sim.append({ topic: 't', partition }, bytes)
     },
   })
   const stage: Fixture = {
     brokers: 'down',
+    doubts: [],
     post: async (body, headers = {}, query = '') =>
       app.request(`/v1/topics/t/records${query}`, { method: 'POST', body, headers }),
     look: async (receipt) => (await app.request(`/v1/receipts/${receipt}`)).json(),
@@ -111,6 +121,25 @@ it('shows the offsets of a receipt from before a restore to a caller who may see
   const { status } = await app.request(`/${receiptOf({ name, index: 0 })}`)
   expect([status, checked]).toEqual([200, ['t']])
 })
+
+it.each(['retry', 'fenced'] as const)(
+  "marks a table's put only after `fenced`: %s",
+  async (kind) => {
+    const { deps, upstream } = await openGateway()
+    const settings = { 'table.enable': 'true', 'table.conflicts': 'siblings' }
+    await upstream.createTopic({ name: 'carts', partitions: 1, settings })
+    const doubts: boolean[] = []
+    const inbox = new Inbox({ ...deps, store: openMemoryStore() })
+    inbox.put = (_, request) => {
+      doubts.push(...request.map(({ bytes }) => isInDoubt(bytes)))
+      return Promise.resolve('receipt')
+    }
+    const forwarder = { send: () => Promise.reject(new OperatingError(kind, 'No response')) }
+    const app = createGateway({ ...deps, inbox, forwarder })
+    const { status } = await app.request('/v1/tables/carts/keys/a', { method: 'PUT', body: 'tea' })
+    expect([status, doubts]).toEqual([202, [kind === 'fenced']])
+  },
+)
 
 describe('POST records while no broker answers', () => {
   it('returns 202 and a receipt that later reports the offsets', async () => {
@@ -152,6 +181,17 @@ describe('POST records while no broker answers', () => {
       expect((await stage.values()).length).toBe(before + 2)
       stage.brokers = 'down'
     }
+  })
+
+  it.each(['down', 'lost'] as const)('tells the drain whether a broker is %s', async (state) => {
+    const stage = await open()
+    stage.brokers = state
+    await taken(stage.post('a', { ...LINES, 'idempotency-key': 'one' }))
+    const sender = { producerId: 7, producerEpoch: 0, baseSequence: 0 }
+    const batch = build([{ timestampMs: 1, key: null, value: null }], sender)
+    await taken(stage.post(Uint8Array.from(batch), { 'content-type': BATCH_TYPE }, '?partition=0'))
+    await stage.drain()
+    expect(stage.doubts).toEqual([state === 'lost', state === 'lost'])
   })
 
   it('reports an unknown outcome for a non-idempotent request', async () => {

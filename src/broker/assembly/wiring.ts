@@ -157,7 +157,8 @@ export async function wire(
     const isMerged = (view: Uint8Array): boolean => isIntakeEvent(view) || tables.isMerged(view)
     const companion: SnapshotCompanion = (buckets) =>
       new moments.Recorder({ ...shared, ...archived.parts, ...buckets, background })
-    const sources = { ...archived.parts, companion, log, merger: { drain, isMerged }, compression }
+    const merger = { drain, isMerged, isRecalled: isIntakeEvent }
+    const sources = { ...archived.parts, companion, log, merger, compression }
     services.add(tiering.service(partitions, { ...sources, security: security.http }))
   }
   const assembly = archived

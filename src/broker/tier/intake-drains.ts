@@ -147,7 +147,8 @@ export class IntakeDrains {
     const others = this.#deps.stores
       .filter((other) => other !== bucket)
       .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))
-    const ports = { store, others, clock, crypto, isMerged: this.#deps.merger.isMerged }
+    const { isMerged, isRecalled } = this.#deps.merger
+    const ports = { store, others, clock, crypto, isMerged, isRecalled }
     const search: Pick<DrainDeps, 'tenure' | 'findAppended'> = {
       tenure: (topicId) => member.image().partition(topicId, 0)?.leaderEpoch ?? -1,
       findAppended: async (...call) => (await searchCode()).findAppended(this.#deps, ...call),

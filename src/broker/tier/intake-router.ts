@@ -40,6 +40,8 @@ export interface IntakeRouterDeps {
   readonly merger: {
     drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
     readonly isMerged: (batchView: Uint8Array) => boolean
+    /** See `DrainDeps.isRecalled`. */
+    readonly isRecalled: (batchView: Uint8Array) => boolean
   }
 }
 

@@ -1,16 +1,20 @@
-// Searches a topic's log for the batches that an interrupted drain may have appended. A busy
-// partition forgets their producers within seconds, and would then append them again. The stored
-// batches still carry the producer's id, epoch and sequence.
+// Searches a topic's log for batches of the intake that it may have already, from an interrupted
+// drain or from a gateway's own attempt. A busy partition forgets their producers within seconds,
+// and would then append them again. The stored batches still carry the producer's id, epoch and
+// sequence.
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { PRODUCERS_MAX } from '../../log/state/partition-state.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compression } from '../../ports/compression.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
-import { UNCOMMITTED, type Appended } from '../../ports/upstream.ts'
+import { UNCOMMITTED, type Appended, type Bounds } from '../../ports/upstream.ts'
 import { compareBatch } from '../../record/compare.ts'
 import * as header from '../../record/header.ts'
+import { spansGap } from '../../tier/bucket/offset-gap.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
+import type { Target } from '../cluster-log/partition-lookup.ts'
 import { visitBatches } from '../cluster-log/scan.ts'
 import { DECOMPRESSED_BYTES_MAX } from './intake-router.ts'
 
@@ -20,13 +24,17 @@ export interface IntakeSearchDeps {
   readonly clock: Clock
   readonly compression: Compression
   readonly telemetry: Pick<Telemetry, 'log'>
+  /** A merged batch leaves other records in the log, under the same producer. */
+  readonly merger: { readonly isMerged: (batchView: Uint8Array) => boolean }
   /** Whether the topic has `LogAppendTime`. */
   isRestamped(topicId: string): boolean
 }
 
-/** A batch with very old timestamps would otherwise have a whole log read. */
+/** A batch with very old timestamps would otherwise have a whole log read. Gaps do not count. */
 const OFFSETS_MAX = 10_000_000
-/** With `LogAppendTime`, a batch has the time of a broker whose clock may be behind. */
+/** A log still knows the producers of this many offsets. */
+const REMEMBERED_OFFSETS = PRODUCERS_MAX / 2
+/** A merged or restamped batch has the time of a broker, whose clock may be behind. */
 const SKEW_MS = 60_000
 /** A partition without a leader must not hold up the drains of other topics. */
 const LEADER_WAIT_MS = 1_000
@@ -40,58 +48,101 @@ export async function findAppended(
   batches: readonly IntakeBatch[],
   sinceMs: number,
 ): Promise<Found> {
-  const { log, clock, telemetry } = deps
+  const { log, clock, merger, telemetry } = deps
   const found: Found = new Map()
   for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
     const target = { topicId, partition }
-    const warn = (reason: string): void =>
-      telemetry.log('warn', 'intake may repeat records', { ...target, reason })
     const deadlineMs = clock.monotonicMs() + LEADER_WAIT_MS
     const bounds = await log.bounds(target, { ...UNCOMMITTED, deadlineMs }).catch(nullIfRefused)
     if (bounds === null) continue
-    const { start, end, localStart = start } = bounds
     const fromMs = own.reduce(
-      (least, { bytes }) => Math.min(least, header.maxTimestamp(bytes, 0)),
+      (least, { bytes }) =>
+        Math.min(least, header.maxTimestamp(bytes, 0) - (merger.isMerged(bytes) ? SKEW_MS : 0)),
       deps.isRestamped(topicId) ? sinceMs - SKEW_MS : sinceMs,
     )
-    const sought = Map.groupBy(own, ({ bytes }) => identityOf(bytes, 0))
-    let from = start
-    try {
-      if (fromMs >= 0) from = await log.offsetAt(target, fromMs, UNCOMMITTED)
-      if (from < end - OFFSETS_MAX) warn(`Only the newest ${OFFSETS_MAX} offsets were searched`)
-      for (from = Math.max(from, end - OFFSETS_MAX); from < end;)
-        from = await visitBatches(deps, target, from, (view) =>
-          match(deps.compression, view, sought, found),
-        )
-    } catch (error) {
-      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-      // Damage or an unreachable archive must not hold up the intake for ever.
-      if (from >= localStart && isTransient(error) && !isDamage(error)) throw error
-      warn(error.message)
-    }
+    const reason = await new Search(deps, target, own, found).run(bounds, fromMs)
+    if (reason !== null && own.some((batch) => !found.has(batch)))
+      telemetry.log('warn', 'intake may repeat records', { ...target, reason })
   }
   return found
 }
 
-/** Adds the batches of `part` that are sought. One with other records is left to the append. */
-function match(
-  compression: Compression,
-  part: Uint8Array,
-  sought: ReadonlyMap<string, readonly IntakeBatch[]>,
-  found: Found,
-): void {
-  const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
-  for (let at = 0; at < part.length; at += header.batchLength(part, at)) {
-    for (const batch of sought.get(identityOf(part, at)) ?? []) {
-      const [baseOffset, endOffset] = [header.baseOffset(part, at), header.nextOffset(part, at)]
-      if (compareBatch([part.subarray(at)], baseOffset, batch.bytes, source) !== 'different')
-        found.set(batch, { baseOffset, endOffset, isDuplicate: true })
+/** The search of one partition. */
+class Search {
+  readonly #deps: IntakeSearchDeps
+  readonly #target: Target
+  readonly #sought: ReadonlyMap<string, readonly IntakeBatch[]>
+  readonly #found: Found
+  /** The offset of the current read. */
+  #at = 0
+  /** The searched offsets outside of gaps, and the records among them. */
+  #offsets = 0
+  #records = 0
+
+  constructor(deps: IntakeSearchDeps, target: Target, own: readonly IntakeBatch[], found: Found) {
+    this.#deps = deps
+    this.#target = target
+    this.#sought = Map.groupBy(own, ({ bytes }) => identityOf(bytes))
+    this.#found = found
+  }
+
+  /** Searches the records from a time on. Returns why it may have missed a batch, or null. */
+  async run({ start, end, localStart = start }: Bounds, fromMs: number): Promise<string | null> {
+    const { log } = this.#deps
+    this.#at = start
+    try {
+      const from = fromMs < 0 ? start : await log.offsetAt(this.#target, fromMs, UNCOMMITTED)
+      for (let to = end; to > from;) {
+        const left = OFFSETS_MAX - this.#offsets
+        if (left <= 0) return `Only the newest ${OFFSETS_MAX} offsets were searched`
+        to = await this.#scan(Math.max(from, to - left), to)
+      }
+    } catch (error) {
+      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+      // Damage or an unreachable archive must not hold up the intake for ever.
+      if (this.#at >= localStart && isTransient(error) && !isDamage(error)) throw error
+      return error.message
+    }
+    const mayBeGone = this.#offsets > Math.max(this.#records, REMEMBERED_OFFSETS)
+    return mayBeGone ? 'Compaction has removed some of the records' : null
+  }
+
+  /** Searches `[from, to)`. Returns `from`, or the start of the gap in which that lies. */
+  async #scan(from: number, to: number): Promise<number> {
+    let first = from
+    const visit = (batchView: Uint8Array): void => {
+      const [base, end] = [header.baseOffset(batchView, 0), header.nextOffset(batchView, 0)]
+      if (base >= to) return
+      this.#records += header.recordCount(batchView, 0)
+      if (!spansGap(end - base)) return this.#match(batchView)
+      this.#offsets -= end - Math.max(base, from)
+      first = Math.min(first, base)
+    }
+    this.#offsets += to - from
+    for (this.#at = from; this.#at < to;)
+      this.#at = await visitBatches(this.#deps, this.#target, this.#at, visit)
+    return first
+  }
+
+  /** Notes a stored batch that is sought. One with other records is left to the append. */
+  #match(stored: Uint8Array): void {
+    const { compression, merger } = this.#deps
+    const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
+    for (const batch of this.#sought.get(identityOf(stored)) ?? []) {
+      const [baseOffset, endOffset] = [header.baseOffset(stored, 0), header.nextOffset(stored, 0)]
+      // The producer id of a merged batch is a hash of its content.
+      const isSame =
+        merger.isMerged(batch.bytes) ||
+        compareBatch([stored], baseOffset, batch.bytes, source) !== 'different'
+      if (isSame) this.#found.set(batch, { baseOffset, endOffset, isDuplicate: true })
     }
   }
 }
 
-const identityOf = (bytes: Uint8Array, at: number): string =>
-  [header.producerId, header.producerEpoch, header.baseSequence].map((of) => of(bytes, at)).join()
+const identityOf = (batchView: Uint8Array): string =>
+  [header.producerId, header.producerEpoch, header.baseSequence]
+    .map((of) => of(batchView, 0))
+    .join()
 
 /** The append reports a partition that does not exist. */
 function nullIfRefused(error: unknown): null {

@@ -2,6 +2,7 @@
 // drain appends an object's batches, writes its receipt and only then deletes it. After an
 // interruption it starts again, and producer sequences prevent duplicates. A busy log forgets
 // producers, so the drain then first searches the log for the batches of the interrupted wave.
+// It does the same for a batch whose gateway has had no response from a broker.
 //
 // A topic's objects are appended in waves, in order of arrival, which preserves each sender's
 // order. A permanently rejected object is quarantined. A deferred object keeps its position.
@@ -18,6 +19,7 @@ import type { Crypto } from '../../ports/crypto.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { Appended } from '../../ports/upstream.ts'
 import * as header from '../../record/header.ts'
+import { isInDoubt } from '../../record/named-producers.ts'
 import { listAll } from '../bucket/bulk-operations.ts'
 import { unmarkedView } from '../encryption/refusal.ts'
 import {
@@ -58,7 +60,9 @@ export interface DrainDeps extends Pick<WavesDeps, 'isMerged'> {
   append(topicId: string, batch: IntakeBatch, needsProducer: boolean): Promise<Placed>
   /** A number that changes whenever another broker may have drained the topic. */
   tenure?(topicId: string): number
-  /** Finds those batches in the log that a drain has appended since the wall time `sinceMs`. */
+  /** Whether a service finds the repeats of a batch without its producer. */
+  isRecalled?(batchView: Uint8Array): boolean
+  /** Finds those batches in the log that were appended since the wall time `sinceMs`. */
   findAppended?(
     topicId: string,
     batches: readonly IntakeBatch[],
@@ -156,7 +160,11 @@ export class Drain {
 
   /** Drains the appendable objects. A store error stops only its topic, and propagates. */
   async round(): Promise<Drained> {
-    const waiting = await this.#listPending()
+    const waiting = await this.#listPending().catch((error: unknown) => {
+      // A gateway may have left an object here, and a copy of it in another store.
+      this.#certain.clear()
+      throw error
+    })
     const total = { committed: 0, rejected: 0, left: 0 }
     const byTopic = Map.groupBy(
       waiting,
@@ -230,7 +238,7 @@ export class Drain {
       const continuing = whole.find(continuesProducer)
       if (continuing) round.others ??= await this.#order.look(continuing.name.topicId)
       const wave = round.others?.admit(whole) ?? whole
-      const found = searches > 0 ? await this.#search(topicId, wave) : null
+      const found = await this.#search(topicId, wave, searches > 0)
       isCertain = found !== 'stopped'
       if (found === 'stopped') break
       round.found = found ?? new Map()
@@ -258,10 +266,11 @@ export class Drain {
     return done
   }
 
-  /** Searches the log for a wave's pending batches, if any. Services check those they merge. */
+  /** Searches the log for a wave's pending batches: for all, or for those that are in doubt. */
   async #search(
     topicId: string,
     wave: readonly ReadIntake[],
+    seeksAll: boolean,
   ): Promise<TopicRound['found'] | 'stopped' | null> {
     const batches = wave
       .flatMap(({ key, requests, storedReceipts }) =>
@@ -270,7 +279,9 @@ export class Drain {
           return request.filter((_, at) => this.#appended.get(key)?.get(i)?.[at] === undefined)
         }),
       )
-      .filter(({ bytes }) => this.#deps.isMerged?.(bytes) !== true)
+      .filter(
+        ({ bytes }) => (seeksAll || isInDoubt(bytes)) && this.#deps.isRecalled?.(bytes) !== true,
+      )
     if (batches.length === 0) return null
     const sinceMs = Math.min(...wave.flatMap(({ requests, madeMs }) => (requests ? madeMs : [])))
     try {

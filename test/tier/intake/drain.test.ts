@@ -239,6 +239,30 @@ describe('Drain', () => {
     expect([await searchesOfRound(), await searchesOfRound()]).toEqual([1, 0])
   })
 
+  it('searches the log after an outage of the store, whose objects may be late copies', async () => {
+    const { store, inbox } = bed()
+    let [searches, isDown] = [0, false]
+    const drain = new Drain({
+      store: { ...wrapped(store), list: (...call) => (isDown ? down() : store.list(...call)) },
+      crypto,
+      clock: { wallMs: () => 0 },
+      isOurs: () => Promise.resolve(true),
+      append: () => Promise.resolve({ baseOffset: 0, endOffset: 1, isDuplicate: false }),
+      findAppended: () => {
+        searches++
+        return Promise.resolve(new Map())
+      },
+    })
+    await inbox.put(topicId, [batch(1)])
+    await drain.round()
+    isDown = true
+    await expect(drain.round()).rejects.toThrow('down')
+    isDown = false
+    await inbox.put(topicId, [batch(2)])
+    await drain.round()
+    expect(searches).toBe(2)
+  })
+
   it('writes damaged receipts again', async () => {
     const { store, inbox, drain } = bed()
     await Promise.all([1, 2, 3].map((id) => inbox.put(topicId, [batch(id)])))

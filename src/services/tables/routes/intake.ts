@@ -18,6 +18,7 @@ import { responseOfError } from '../../../../edge/upstream/responses.ts'
 import { hex } from '../../../base/bytes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { sleep } from '../../../flow/backoff.ts'
+import { markInDoubt } from '../../../record/named-producers.ts'
 import { timeAfter, type IntakeStore } from '../../../tier/intake/inbox.ts'
 import { rebindContext } from '../core/conflicts/context.ts'
 import { checkMode, isUnconditional, type Mode } from '../core/conflicts/modes.ts'
@@ -110,6 +111,7 @@ export async function writeOrStore(
     const producerId = producerOf(deps.crypto, requestId, bound)
     const bytes = encodeWrite({ change: bound, acceptedMs, producerId }, deps)
     if (bytes.length + HEADERS_BYTES_MAX > topic.batchBytesMax) throw tooLarge(topic)
+    if (isUnknown(failure)) markInDoubt(bytes)
     const partition = partitionOf(change.key, topic.info.partitions)
     const receipt = await inbox.put(table.id, [{ partition, bytes }], after)
     if (table.conflicts === 'last-write-wins') {

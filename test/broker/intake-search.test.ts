@@ -1,0 +1,69 @@
+// The intake's search finds appended batches on both sides of an offset gap, and tells of the parts
+// of a log that it cannot search.
+import { expect, it } from 'vitest'
+import { findAppended, type IntakeSearchDeps } from '../../src/broker/tier/intake-search.ts'
+import { createClock } from '../../src/platform/clock.ts'
+import { createCompression } from '../../src/platform/compression.ts'
+import * as header from '../../src/record/header.ts'
+import { GAP_OFFSETS_MIN } from '../../src/tier/bucket/offset-gap.ts'
+import { build } from '../record/support.ts'
+
+const GAP_END = 2 * GAP_OFFSETS_MIN
+
+const batchAt = (baseOffset: number, producerId: number): Uint8Array =>
+  build([{ timestampMs: 1, key: null, value: null }], {
+    baseOffset,
+    producerId,
+    producerEpoch: 0,
+    baseSequence: 0,
+  })
+
+const gap = (baseOffset: number, end: number): Uint8Array =>
+  build([], { baseOffset, lastOffsetDelta: end - baseOffset - 1 })
+
+/** Returns the offset of the batch of producer 7, and the warnings. */
+async function search(...stored: Uint8Array[]): Promise<[number | undefined, unknown[]]> {
+  const bounds = { start: 0, end: header.nextOffset(stored.at(-1) as Uint8Array, 0) }
+  const warnings: unknown[] = []
+  const deps: IntakeSearchDeps = {
+    clock: createClock(),
+    compression: createCompression(),
+    telemetry: { log: (_level, _message, fields) => void warnings.push(fields?.['reason']) },
+    merger: { isMerged: () => false },
+    isRestamped: () => false,
+    log: {
+      bounds: () => Promise.resolve(bounds),
+      offsetAt: () => Promise.resolve(0),
+      read(_, { from }) {
+        const batch = stored.find((one) => header.nextOffset(one, 0) > from) as Uint8Array
+        const nextOffset = header.nextOffset(batch, 0)
+        return Promise.resolve({ ...bounds, parts: [batch], nextOffset, release: () => undefined })
+      },
+    },
+  }
+  const sought = { partition: 0, bytes: batchAt(0, 7) }
+  return [(await findAppended(deps, 'id', [sought], 1)).get(sought)?.baseOffset, warnings]
+}
+
+it('findAppended() searches a log that ends in a gap', async () => {
+  expect(await search(batchAt(0, 7), gap(1, GAP_END))).toEqual([0, []])
+  expect(await search(batchAt(0, 8), gap(1, GAP_END))).toEqual([undefined, []])
+})
+
+it('findAppended() searches before and after several gaps', async () => {
+  const rest = [gap(1, GAP_END), gap(GAP_END, 2 * GAP_END)]
+  expect(await search(batchAt(0, 7), ...rest, batchAt(2 * GAP_END, 8))).toEqual([0, []])
+  expect(await search(batchAt(0, 8), ...rest, batchAt(2 * GAP_END, 7))).toEqual([2 * GAP_END, []])
+})
+
+it('findAppended() warns of a log that is too long', async () => {
+  const warning = expect.stringContaining('newest') as unknown
+  expect(await search(batchAt(0, 7), batchAt(20_000_000, 8))).toEqual([undefined, [warning]])
+})
+
+it('findAppended() warns if compaction may have removed a forgotten batch', async () => {
+  const warning = expect.stringContaining('Compaction') as unknown
+  expect(await search(batchAt(50_000, 8))).toEqual([undefined, [warning]])
+  expect(await search(batchAt(50_000, 7))).toEqual([50_000, []])
+  expect(await search(batchAt(50, 8))).toEqual([undefined, []])
+})
