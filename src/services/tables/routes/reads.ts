@@ -3,6 +3,7 @@ import type { Context } from 'hono'
 import { callerOf } from '../../../../edge/auth/guard.ts'
 import { readBody } from '../../../../edge/body.ts'
 import { BYTES_TYPE } from '../../../../edge/media-types.ts'
+import { badRequest } from '../../../../edge/problems.ts'
 import { integerParameter } from '../../../../edge/query.ts'
 import { PRESENT, type Entry } from '../ports/tables.ts'
 import { forwardRead, type TableDeps } from './forward.ts'
@@ -70,10 +71,17 @@ export async function getMany(services: TableDeps, context: Context): Promise<Re
   return readResponse(context, `{${entriesMember(await tables.get(readOf(context), lookups))}}`)
 }
 
+/** Other unknown parameters of a GET are ignored, but a client would rely on these. */
+function refuseRevisions({ req }: Context): void {
+  if ((req.query('minRevision') ?? req.query('revision')) === undefined) return
+  throw badRequest("Only a get takes 'minRevision' and 'revision': omit them.")
+}
+
 /** Handles `GET …/history/{key}`. */
 export async function history(services: TableDeps, context: Context): Promise<Response> {
   const { tables } = services.deps
   const key = keyOf(context)
+  refuseRevisions(context)
   if (tables === undefined) return forwardRead(services, context, { key })
   const page = await tables.history(readOf(context), key, pagingOf(context))
   return readResponse(context, pageJson(page))
@@ -82,6 +90,7 @@ export async function history(services: TableDeps, context: Context): Promise<Re
 /** Handles `GET …/keys`. */
 export async function scan(services: TableDeps, context: Context): Promise<Response> {
   const { tables } = services.deps
+  refuseRevisions(context)
   if (tables === undefined) return forwardRead(services, context, {})
   const page = await tables.scan(readOf(context), rangeOf(context), pagingOf(context))
   return readResponse(context, pageJson(page))

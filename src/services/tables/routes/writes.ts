@@ -27,7 +27,9 @@ function commit(
   const table = tableOf(context)
   const caller = callerOf(context)
   if (caller !== undefined && changes.some(reveals)) caller.check('read', table)
-  // A client that relies on the key would double an increment.
+  // A client that relies on these headers would double an increment.
+  if (context.req.header('producer-id') !== undefined)
+    throw badRequest('A table takes no Producer-Id: use an Idempotency-Key or a condition.')
   if (requestId !== undefined && (changes.length > 1 || !changes.every(isUnconditional))) {
     throw badRequest(
       'An Idempotency-Key covers only one put or delete without a condition: omit it, and make ' +
