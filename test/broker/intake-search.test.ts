@@ -56,6 +56,16 @@ it('findAppended() searches before and after several gaps', async () => {
   expect(await search(batchAt(0, 8), ...rest, batchAt(2 * GAP_END, 7))).toEqual([2 * GAP_END, []])
 })
 
+it('findAppended() crosses a gap whose batch the read omits', async () => {
+  expect(await search(batchAt(0, 7), batchAt(GAP_END, 8))).toEqual([0, []])
+  expect(await search(batchAt(0, 8), batchAt(GAP_END, 9))).toEqual([undefined, []])
+})
+
+it('findAppended() searches the end of a long log with a gap', async () => {
+  const old = [batchAt(0, 8), batchAt(20_000_000, 9)]
+  expect(await search(...old, batchAt(GAP_END, 7))).toEqual([GAP_END, []])
+})
+
 it('findAppended() warns of a log that is too long', async () => {
   const warning = expect.stringContaining('newest') as unknown
   expect(await search(batchAt(0, 7), batchAt(20_000_000, 8))).toEqual([undefined, [warning]])

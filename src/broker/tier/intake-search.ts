@@ -92,10 +92,11 @@ class Search {
     this.#at = start
     try {
       const from = fromMs < 0 ? start : await log.offsetAt(this.#target, fromMs, UNCOMMITTED)
-      for (let to = end; to > from;) {
-        const left = OFFSETS_MAX - this.#offsets
-        if (left <= 0) return `Only the newest ${OFFSETS_MAX} offsets were searched`
-        to = await this.#scan(Math.max(from, to - left), to)
+      // Only a read shows how many offsets lie before a gap.
+      const mayFit = end - from <= OFFSETS_MAX || spansGap(end - from)
+      if (!mayFit || !(await this.#scan(from, end))) {
+        await this.#scan(end - OFFSETS_MAX, end)
+        return `Only the newest ${OFFSETS_MAX} offsets were searched`
       }
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
@@ -107,21 +108,20 @@ class Search {
     return mayBeGone ? 'Compaction has removed some of the records' : null
   }
 
-  /** Searches `[from, to)`. Returns `from`, or the start of the gap in which that lies. */
-  async #scan(from: number, to: number): Promise<number> {
-    let first = from
+  /** Searches `[from, to)`. Returns false if it stops at OFFSETS_MAX. */
+  async #scan(from: number, to: number): Promise<boolean> {
+    let passed = from
     const visit = (batchView: Uint8Array): void => {
-      const [base, end] = [header.baseOffset(batchView, 0), header.nextOffset(batchView, 0)]
-      if (base >= to) return
+      const end = header.nextOffset(batchView, 0)
+      if (!spansGap(end - passed)) this.#offsets += end - passed
+      passed = end
       this.#records += header.recordCount(batchView, 0)
-      if (!spansGap(end - base)) return this.#match(batchView)
-      this.#offsets -= end - Math.max(base, from)
-      first = Math.min(first, base)
+      this.#match(batchView)
     }
-    this.#offsets += to - from
-    for (this.#at = from; this.#at < to;)
+    this.#offsets = this.#records = 0
+    for (this.#at = from; this.#at < to && this.#offsets <= OFFSETS_MAX;)
       this.#at = await visitBatches(this.#deps, this.#target, this.#at, visit)
-    return first
+    return this.#at >= to
   }
 
   /** Notes a stored batch that is sought. One with other records is left to the append. */
