@@ -21,10 +21,10 @@ const FOLLOWS_LOG = -2
 export const followsLog = (batch: Uint8Array): boolean =>
   header.leaderEpoch(batch, 0) === FOLLOWS_LOG
 
-/** A gateway puts this there if it stores a batch in the intake that a broker may have appended. */
+/** A gateway puts this there in a batch for the intake that a broker may have appended. */
 const IN_DOUBT = -4
 
-/** Whether the log may have a batch of the intake already. One that follows the log has tried it. */
+/** Whether the log may have a batch of the intake already. One that follows the log may too. */
 export const isInDoubt = (batch: Uint8Array): boolean =>
   followsLog(batch) || header.leaderEpoch(batch, 0) === IN_DOUBT
 

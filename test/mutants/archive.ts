@@ -40,6 +40,12 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (isCertain) this.#certain',
     'this.#certain',
   ),
+  'drain-trusts-lost-response': testedIn('broker/intake')(
+    'does not revive its key after a lost response',
+    'tier/intake/drain',
+    'isInDoubt(bytes)',
+    'false',
+  ),
   'removal-is-not-recorded': testedIn('tier/cluster')(
     'the archive of a deleted topic goes although its store is away',
     'cluster/decide/removals',

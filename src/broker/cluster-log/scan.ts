@@ -9,7 +9,7 @@ import { batchLength } from '../../record/header.ts'
 import type { ClusterLog } from './cluster-log.ts'
 import type { Target } from './partition-lookup.ts'
 
-/** Visits the batches of one read, and returns the next offset. Throws `retry` if there are none. */
+/** Visits the batches of one read, and returns the next offset. Throws `retry` without any. */
 export async function visitBatches(
   { log, clock }: { readonly log: Pick<ClusterLog, 'read'>; readonly clock: Clock },
   target: Target,
