@@ -220,7 +220,16 @@ export class Application {
       prunes: true,
       acceptsLoss: false,
       sources: sourcesOf(this.#context.kube, this.#provided),
+      onWarnings: async (warnings) => {
+        for (const one of warnings) await this.#caution(one.origin.owner, textOf(one))
+      },
     }
+  }
+
+  /** Records a warning at once. The cluster gets that of a deleted resource. */
+  #caution(owner: string, message: string): Promise<void> {
+    const object = this.#listing.objects.find((one) => ownerOf(one) === owner) ?? this.#cluster
+    return announce(this.#context.kube, object, { reason: 'Caution', message })
   }
 
   /** Returns false if a Secret was refused. It then does nothing, or a password is lost. */

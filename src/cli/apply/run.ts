@@ -81,10 +81,8 @@ export async function applyFiles(
   await refuse(io, files.faults)
   const resources = await select(io, files, flags, owners)
   if (resources.length === 0) await io.err.write('warning: the files declare no resource\n')
-  let warningsShown = 0
   const show = async (plan: Plan): Promise<void> => {
     await printFaults(io, plan.warnings, 'warning: ')
-    warningsShown = plan.warnings.length
     await refuse(io, plan.faults, handoverAdvice(plan))
     await printLines(io.err, notesOf(plan, files, resources, owners))
     await printLines(io.out, flags.json ? [planJson(plan)] : planLines(plan, io.out.isTerminal))
@@ -105,6 +103,7 @@ export async function applyFiles(
       isPreview,
       sources: fileSources(files, flags, clusterId ?? '', io),
       onWait: () => io.err.write('note: another run is changing the cluster; waiting for it\n'),
+      onWarnings: (warnings) => printFaults(io, warnings, 'warning: '),
     }
     const plan = async (): Promise<Plan> => {
       const made = await makePlan(cluster, resources, options)
@@ -134,8 +133,7 @@ export async function applyFiles(
       if (!flags.check || shown.changes.length + shown.excess.length + shown.lockouts === 0) return
       throw new CheckFailedError('The cluster differs from the files')
     }
-    const [{ changes, warnings }, faults] = await attempt(await plan())
-    await printFaults(io, warnings.slice(warningsShown), 'warning: ')
+    const [{ changes }, faults] = await attempt(await plan())
     const failures = await printFaults(io, faults)
     if (failures > 0)
       throw new OperatingError('refused', `${counted(failures, 'change')} failed; the others stand`)

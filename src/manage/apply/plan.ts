@@ -41,6 +41,8 @@ export interface Options
   readonly onWait?: () => Promise<void>
   /** Runs once the plan is sure to be carried out. */
   readonly onStart?: () => Promise<void>
+  /** Gets the warnings of changes that are made, even if the run fails. No later run has them. */
+  readonly onWarnings?: (warnings: readonly Fault[]) => Promise<unknown>
 }
 
 /** The changes that are possible, and the reasons why others are not. */

@@ -27,10 +27,7 @@ function storedOf({ recorded, ledger }: Plan): Claim[] {
   return recorded.filter((claim) => stored.has(claim))
 }
 
-/**
- * Makes a plan's changes, and returns the faults of the refused ones. It may add to the plan's
- * warnings. Throws StalePlanError.
- */
+/** Makes a plan's changes, and returns the faults of the refused ones. Throws StalePlanError. */
 export function carryOut(cluster: Cluster, plan: Plan, options: Options): Promise<Fault[]> {
   const { ledger, changes } = plan
   const entries = entriesBetween(storedOf(plan), claimsOf(plan, plan.refused))
@@ -88,7 +85,8 @@ async function writeStages(
     if (change.type !== 'login' && !(change.item && isGrant(change))) unlimited.add(groupOf(change))
     faults.push(faultOf(change, message, field))
   }
-  const warn: Run['fail'] = (...warning) => void plan.warnings.push(faultOf(...warning))
+  const warnings: Fault[] = []
+  const warn: Run['fail'] = (...warning) => void warnings.push(faultOf(...warning))
   // No failure holds up a revocation.
   const isSkipped = (change: Change): boolean =>
     (lacksSuccessor && needsSuccessor(change)) ||
@@ -104,7 +102,9 @@ async function writeStages(
     for (const change of renewed) ids.set(keyOf(change), undefined)
     await record(due)
     for (const change of due) undone.delete(keyOf(change))
-    await driver.write({ ...cluster, ...options, fail, warn }, due)
+    await driver
+      .write({ ...cluster, ...options, fail, warn }, due)
+      .finally(() => options.onWarnings?.(warnings.splice(0)))
     const made = renewed.filter((change) => !undone.has(keyOf(change)))
     if (made.length === 0 || append === null) continue
     for (const state of await driver.read(cluster, new Map(made.map(({ name }) => [name, null]))))

@@ -89,20 +89,20 @@ export const logins: Driver = {
     })
   },
 
-  async write({ client, demandLead, fail }, changes) {
+  async write({ client, demandLead, fail, warn }, changes) {
     for (const change of changes) {
       for (const request of requestsOf(change)) {
         client.stopped.throwIfAborted()
         demandLead?.()
-        const problem = await changeAccess(client, request).catch((error: unknown) => {
-          if (error instanceof OperatingError) return error.message
-          if (!(error instanceof KafkaError)) throw error
+        try {
+          const warning = await changeAccess(client, request)
+          if (warning) warn?.(change, warning.replace('warning: ', '').trim())
+        } catch (error) {
+          if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
           // Brokers without logins accept no certificate.
-          const isMoot =
-            error.code === ErrorCode.SECURITY_DISABLED && change.item?.fields !== REVOKED
-          return isMoot ? '' : error.message
-        })
-        if (problem !== '') fail(change, problem.trim())
+          const isMoot = error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED
+          if (!isMoot || change.item?.fields === REVOKED) fail(change, error.message)
+        }
       }
     }
   },
