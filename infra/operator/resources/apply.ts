@@ -247,10 +247,10 @@ export class Application {
       )
     }
     if (sound.some(([owner]) => this.#faults.has(owner))) return false
+    // These come first, because the run drops the claims that they follow from.
+    for (const [{ type, name }, why] of plan.excess)
+      if (type === 'login') await this.#caution('', `${name} has no resource; ${why}`)
     this.#note(plan, await carryOut(connection, plan, options))
-    for (const [{ type, name }, why] of plan.kept)
-      if (type === 'login')
-        await announce(kube, this.#cluster, failure(`${name} has no resource; ${why}`))
     return true
   }
 
@@ -259,6 +259,7 @@ export class Application {
     for (const fault of warnings) add(this.#warnings, fault.origin.owner, textOf(fault))
     const owners = new Map(claims.map((one) => [keyOf(one), one.owner]))
     for (const [one, why] of excess) {
+      if (one.type === 'login') continue
       const text = `${labelOf(one)} stays; ${why}`
       const lists = listsOf(one)
       const lister = lists.map((list) => owners.get(`list ${list}`)).find(Boolean)

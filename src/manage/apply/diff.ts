@@ -168,14 +168,15 @@ export const isGrant = (state: Named): boolean =>
   /^(acl|member|user|login)$/.test(state.type) && !isDeny(state)
 
 /** Returns null if the login has certificates that its deletion would end. */
-function fateOfLogin({ name, fields }: State, named: readonly Claim[]): Fate | null {
+function fateOfLogin({ name, fields }: State, named: Claim[], run: Situation): Fate | null {
   const methods = named.map(({ method }) => method)
   if ('revoked' in fields) return {}
   if (methods.includes('certificate')) return NO_CERTIFICATES.field in fields ? {} : null
+  if (!methods.includes('external')) return {}
   const remedy = commandLine('stratalog', 'user', 'revoke', name)
-  return methods.includes('external')
-    ? { why: `a token or certificate of it works until you run: ${remedy}` }
-    : {}
+  const why = `a token or certificate of it works until you run: ${remedy}`
+  // Only a prune gives the user up, so every check until then reports it.
+  return { why, isExcess: true, claims: run.prunes ? [] : named }
 }
 
 /** Whether a deletion may hit what others rely on. */
@@ -197,7 +198,7 @@ function mayHitOthers(
 function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   const { type, name } = state
   const named = all.filter(run.covers)
-  const settled = type === 'login' ? fateOfLogin(state, named) : null
+  const settled = type === 'login' ? fateOfLogin(state, named, run) : null
   if (type === 'list' || settled) return settled ?? {}
   const covered = named.filter(({ id }) => type === 'user' || id === state.id)
   // An export adopts the administrator, who must outlive it.

@@ -5,7 +5,7 @@ import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
 import { ACCESS, diff, type Difference, type Observed, type Policy } from './diff.ts'
 import { driverOf, faultOf } from './drivers/all.ts'
-import { lockedOut, oldCertificates } from './drivers/logins.ts'
+import { lockedOut, oldCertificates, oldTokens } from './drivers/logins.ts'
 import { isDeny } from './drivers/rights.ts'
 import { allowsEveryone, certificateUsers } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
@@ -121,6 +121,7 @@ export async function makePlan(
     possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
   const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
   warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
+  warnings.push(...oldTokens(wanted.items, recorded))
   const isReleased = releasesOf(declaration, options)
   return {
     ...difference,

@@ -66,6 +66,20 @@ export function oldCertificates(
   })
 }
 
+/** Warns of the users that leave their provider. No change ends only a user's tokens. */
+export function oldTokens(items: readonly Item[], claims: readonly Claim[]): Fault[] {
+  const isExternal = ({ method }: Item | Claim): boolean => method === 'external'
+  const left = new Set(claims.filter(isExternal).map(keyOf))
+  for (const item of items)
+    if (isExternal(item) || item.fields === REVOKED) left.delete(keyOf(item))
+  return items
+    .filter((item) => left.has(keyOf(item)))
+    .map(({ name, resource: { origin } }) => {
+      const message = `a provider's tokens for ${name} still work; disable the user there`
+      return { origin, path: [], message }
+    })
+}
+
 const requestsOf = ({ name, edits }: Change): AccessChange[] =>
   edits.map(({ field, to }) =>
     field === 'revoked'

@@ -1,0 +1,63 @@
+// Tests that `apply` names the access that outlasts a run.
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import { SecureFixture } from '../security/fixture.ts'
+import { resource } from './samples.ts'
+import { isolateBroker } from './unconfirmed.ts'
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
+const stage = new SecureFixture()
+let name = ''
+let serial = 0
+
+/** Returns the standard error of a run. */
+async function apply(input: string[], flags = '', code = 0): Promise<string> {
+  const outcome = await stage.run(`apply - --owner ${name} --secrets ~/secrets ${flags}`, { input })
+  expect(outcome.code, outcome.err).toBe(code)
+  return outcome.err
+}
+const user = (authentication: string, rest = {}) =>
+  resource('User', name, { authentication, ...rest })
+
+beforeAll(async () => {
+  await stage.init()
+  await stage.start()
+})
+beforeEach(() => void (name = `user${++serial}`))
+afterAll(() => stage.close())
+
+test.each(['password', 'certificate'])(
+  'the end of a %s names the broker that it has not reached',
+  async (method) => {
+    await apply([user(method, { quotas: { producerByteRate: 5000 } })])
+    isolateBroker()
+    expect(await apply([user('external')])).toMatch(/^warning: .*: broker 3 did not confirm/m)
+    await apply([user('external')], '--check')
+  },
+)
+
+test('a run that fails later still names that broker', async () => {
+  await apply([user('password')])
+  isolateBroker()
+  const spy = vi.spyOn(DRIVERS.topic, 'write').mockRejectedValue(new Error('timed out'))
+  onTestFinished(() => spy.mockRestore())
+  const err = await apply([resource('Topic', name)], '--prune --yes', 1)
+  expect(err).toContain('broker 3 did not confirm')
+})
+
+test("a provider's user fails the check until a prune has named its tokens", async () => {
+  await apply([user('external')])
+  await apply([])
+  await apply([], '--check', 3)
+  expect(await apply([], '--prune --yes')).toMatch(/^warning: .*user revoke/m)
+  await apply([], '--check')
+})
+
+test.each(['password', 'certificate'])(
+  "a provider's user who gets a %s is told of its tokens",
+  async (method) => {
+    await apply([user('external')])
+    expect(await apply([user(method)])).toMatch(/^warning: .*tokens .* still work/m)
+    expect(await apply([user(method)])).toBe('')
+  },
+)
