@@ -100,6 +100,7 @@ export class Application {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
       managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
+      certified: new Set(claims.flatMap((one) => (one.method === 'certificate' ? one.name : []))),
       ...(await revocationsOf(client)),
       certificateUser: certificateUsers(client),
     }
@@ -241,6 +242,7 @@ export class Application {
     const refused = new Set(plan.faults.map(({ origin }) => origin.owner))
     for (const [owner, one] of sound) {
       if (!one.secret || !one.isUnsaved || refused.has(owner)) continue
+      if (one.caution) await this.#caution(owner, one.caution)
       await kube.save(one.secret).then(
         () => this.#provided.set(owner, { ...one, isUnsaved: false }),
         (error: unknown) => this.#fail(owner, error),

@@ -42,6 +42,8 @@ export interface Home extends Pick<Connection, 'user' | 'ca'> {
   readonly existing: ReadonlySet<string>
   /** The users whose password a resource has set. */
   readonly managed: ReadonlySet<string>
+  /** The names that a resource has given a certificate. */
+  readonly certified: ReadonlySet<string>
   /** The subjects that only a person may admit. */
   readonly barred: ReadonlySet<string>
   /** The revoked principals and keys. */
@@ -60,6 +62,8 @@ export interface Provision {
   readonly isUnsaved?: boolean
   /** Why the credential is left as it is. The user's rights are applied all the same. */
   readonly problem?: string | null
+  /** A consequence of writing `secret`. */
+  readonly caution?: string | undefined
   /** Replaces the message of a ready resource. */
   readonly note?: string
 }
@@ -222,6 +226,13 @@ async function secretOf(home: Home, object: Reported, resource: User, old: KubeO
   return { secret: { ...old, ...SECRET, metadata, data }, isUnsaved: !isOwned || !isSame }
 }
 
+/** Warns if a certificate replaces one that has gone with its Secret, and that nothing has ended. */
+async function cautionOf(home: Home, user: string, secret: KubeObject | null) {
+  if (leafOf(secret) !== null || !home.certified.has(await home.certificateUser(user))) return
+  const remedy = "end a leaked one with 'stratalog secure revoke' and its key from the audit log"
+  return `earlier certificates of ${user} still work, unless their keys are revoked; ${remedy}`
+}
+
 /** Throws if the resource must change nothing. */
 export async function provide(home: Home, object: Reported, resource: User): Promise<Provision> {
   const { user, method, password } = loginOf(resource)
@@ -264,5 +275,6 @@ export async function provide(home: Home, object: Reported, resource: User): Pro
   const revocation = isPassword ? null : await revocationOf(home, resource, secret)
   if (revocation !== null) return hold(revocation)
   const planned = await secretOf(home, object, resource, secret)
-  return { resource: isPassword ? withPassword(resource) : resource, ...planned }
+  if (isPassword) return { resource: withPassword(resource), ...planned }
+  return { resource, ...planned, caution: await cautionOf(home, user, secret) }
 }

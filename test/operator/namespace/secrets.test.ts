@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { needSecret } from '../../../infra/operator/cluster/keys.ts'
 import { secretData, secretText } from '../../../infra/operator/kube.ts'
 import { resource, rule } from '../../cli/apply/samples.ts'
+import { isolateBroker } from '../../cli/apply/unconfirmed.ts'
 import {
   create,
   get,
@@ -207,4 +208,32 @@ test('a name that the brokers would escape gets no certificate', async () => {
   await pass()
   expect(await verdict('User', 'plus')).toMatch(/^Failed/)
   expect(await get('Secret', 'plus')).toBeNull()
+})
+
+test("a user's deletion names the broker that it has not reached", async () => {
+  const user = await create('User', 'reached')
+  await pass()
+  isolateBroker()
+  await kube.delete(user)
+  await pass()
+  expect(await warnings()).toContain('user reached: broker 3 did not confirm')
+})
+
+test('a certificate that replaces a deleted one warns of that', async () => {
+  const user = await create('KafkaUser', 'swapped', TLS)
+  await settled()
+  expect(await warnings()).not.toContain('swapped')
+  // No pass sees the deletion, as with `kubectl replace --force`.
+  for (const one of [user, named('Secret', 'swapped')]) await kube.delete(one)
+  await create('KafkaUser', 'swapped', TLS)
+  await settled()
+  expect(await warnings()).toContain('earlier certificates of swapped still work')
+})
+
+test("the deletion of a provider's user names its tokens", async () => {
+  const user = await create('User', 'tokened', { authentication: 'external' })
+  await pass()
+  await kube.delete(user)
+  await settled()
+  expect(await warnings()).toContain('stratalog user revoke tokened')
 })
