@@ -140,6 +140,12 @@ test('a new cluster is held at the level of its release, even before it has take
   await expect.poll(health, { timeout: 240_000 }).toMatchObject({ level: 5 })
 })
 
+test('a broker is foreign unless it has the address of its pod', async () => {
+  const hostOfPod = (id: number): string => (id === 2 ? 'log-2.log' : ANY_PORT.host)
+  const health = await admin((client) => observeHealth(client, false, [], hostOfPod))
+  expect([1, 2, 3].map((id) => health.brokers.get(id)?.isForeign)).toEqual([false, true, false])
+})
+
 test('a cluster grows to five, and shrinks to three once its topics fit', async () => {
   wanted.count = 5
   await runUntil()

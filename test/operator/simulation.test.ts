@@ -46,6 +46,13 @@ test('a surplus broker is drained although it has neither pod nor volume', PATIE
   simulate(5552)
 })
 
+test('a broker that is no pod of the cluster is neither drained nor removed', () => {
+  const away = { isFenced: true, isForeign: true }
+  expect(decideFor(3, 3, {}, {}, {}, away)).toBeNull()
+  expect(decideFor(3, 3, {}, {}, {}, { ...away, isDraining: true, replicas: 0 })).toBeNull()
+  expect(decideFor(3, null, {}, {}, {}, away)).toEqual({ do: 'record', spread: 3 })
+})
+
 // With `allowDowntime` the check objects to no stop. Only its pod keeps a deleted claim.
 test.each(['ready', 'serving', 'starting', 'down'] as const)(
   'a pod that is %s stays while its deleted claim may have the only copy',

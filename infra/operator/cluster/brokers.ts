@@ -48,6 +48,7 @@ export async function observeHealth(
   client: Client,
   allowsDowntime: boolean,
   members: readonly Member[] = [],
+  hostOfPod?: (id: number) => string,
 ): Promise<Health> {
   const settings = await brokerSettings(client)
   const survey = await surveyCluster(client)
@@ -55,12 +56,13 @@ export async function observeHealth(
   if (quorum === null) throw new Error('the cluster has no controller')
   const verdict = judge(survey)
   const brokers = new Map<number, Registration>()
-  for (const { id, fenced, draining } of image.brokers()) {
+  for (const { id, fenced, draining, internal } of image.brokers()) {
     const held = verdict.partitions.filter(({ partition }) => holdersOf(partition).includes(id))
     const sole = held.find(
       ({ copies }) => !copies.some((other) => outlasts(members, { id, other })),
     )
     brokers.set(id, {
+      isForeign: hostOfPod !== undefined && internal?.host !== hostOfPod(id),
       isFenced: fenced,
       isDraining: draining,
       isVoter: quorum.voters.includes(id),

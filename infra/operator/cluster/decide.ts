@@ -28,6 +28,8 @@ export interface Member {
 
 /** One broker as the cluster sees it. */
 export interface Registration {
+  /** Whether it has registered from another address than that of the pod with its id. */
+  readonly isForeign?: boolean
   readonly isFenced: boolean
   readonly isDraining: boolean
   readonly isVoter: boolean
@@ -186,8 +188,8 @@ const shrink: Concern = (situation) => {
   // `kubectl scale` can remove the pod of a broker that is between two volumes.
   const [next] =
     [...health.brokers].find(
-      ([id, { isDraining, isFenced }]) =>
-        id > count && !isDraining && (id <= shape.pods || isFenced),
+      ([id, { isDraining, isFenced, isForeign }]) =>
+        id > count && !isDraining && (id <= shape.pods || (isFenced && !isForeign)),
     ) ?? []
   if (shape.pods <= count && next === undefined) return null
   const { name, replicas } = health.widest
@@ -205,7 +207,7 @@ const shrink: Concern = (situation) => {
 /** The volume goes before the registration, which is the proof that it holds nothing. */
 const forget: Concern = ({ health, members, shape }) => {
   for (const [id, broker] of typeof health === 'string' ? [] : health.brokers) {
-    if (id <= shape.pods || !isEmptied(broker)) continue
+    if (id <= shape.pods || broker.isForeign || !isEmptied(broker)) continue
     const { state = null, volume = 'none' } = members.find((one) => one.id === id) ?? {}
     if (state !== null || !broker.isFenced || volume === 'deleting')
       return `broker ${id} is leaving`
@@ -288,7 +290,7 @@ const CONCERNS = [
 
 /** The highest broker that has been given data. The count of pods may include empty ones. */
 function lastInUse({ brokers }: Health): number | null {
-  const used = [...brokers].filter(([, { replicas, isDraining }]) => replicas > 0 || isDraining)
+  const used = [...brokers].filter(([, x]) => !x.isForeign && (x.replicas > 0 || x.isDraining))
   return used.length === 0 ? null : Math.max(...used.map(([id]) => id))
 }
 

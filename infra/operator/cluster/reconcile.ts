@@ -147,6 +147,7 @@ export function clusterPass(context: Context, name: string): Pass {
   const { kube } = context
   const objects = new Objects(context)
   const session = new Session()
+  const hostOfPod = (id: number): string => hostOf(context, `${name}-${id}.${name}`)
 
   /** Adds to `status` what it learns. */
   async function advance(
@@ -189,9 +190,9 @@ export function clusterPass(context: Context, name: string): Pass {
       isSeen: set?.status?.observedGeneration === set?.metadata.generation,
       // A restore leaves one broker as the leader of all partitions.
       spread: (cluster.status?.['spread'] as number | undefined) ?? (restore ? 1 : null),
-      health: await admin((client) => observeHealth(client, allowDowntime, members)).catch(
-        (error: unknown) => failure(error).message,
-      ),
+      health: await admin((client) =>
+        observeHealth(client, allowDowntime, members, hostOfPod),
+      ).catch((error: unknown) => failure(error).message),
     }
     if (typeof observed.health !== 'string') status['featureLevel'] = observed.health.level
 
