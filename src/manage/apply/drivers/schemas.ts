@@ -1,8 +1,11 @@
 // Reads and writes the subjects of the schema registry. The registry decides whether two texts are
 // the same schema. A new text becomes a new version, and a deletion is soft.
+import { UsageError } from '../../../base/errors.ts'
 import { contextOf, qualified } from '../../../services/schemas/ports/contexts.ts'
+import type { Origins } from '../../../services/schemas/ports/origins.ts'
 import { orNull, pathOf } from '../../client/admin/registry.ts'
 import type { Call } from '../../client/admin/registry.ts'
+import type { Client } from '../../client/client.ts'
 import type { Spec } from '../kinds.ts'
 import { isCreation, type Change, type Driver, type Fields, type State } from '../model.ts'
 import { isRefusal, sendEach } from './batches.ts'
@@ -15,6 +18,28 @@ interface Version {
   readonly schema: string
   readonly schemaType?: string
   readonly references?: References
+  readonly departures?: number
+}
+
+const UNPROVEN = 'this gateway cannot name its cluster; make sure that --url is right'
+
+function unlessRefused(error: unknown): null {
+  if (isRefusal(error)) return null
+  throw error
+}
+
+/**
+ * Throws if the HTTP port leads to another cluster, and returns false if it names none. A gateway
+ * names its cluster to a reader of the subject, as the first of the known origins.
+ */
+async function isSameCluster(client: Client, call: Call, subject = '_'): Promise<boolean> {
+  const origins = `GET /schemas/origins?topic=${encodeURIComponent(subject)}`
+  const named =
+    (await call<{ clusterId?: string }>('GET /brokers').catch(unlessRefused))?.clusterId ??
+    (await call<Origins>(origins).catch(unlessRefused))?.known[0]
+  if (named === undefined) return false
+  if (named === (await client.metadata([])).clusterId) return true
+  throw new UsageError('--url leads to another cluster than --bootstrap; check both')
 }
 
 /** Returns the references among the fields of a subject. */
@@ -26,16 +51,19 @@ const targetOf = (from: string, { subject }: References[number]): string =>
   qualified(contextOf(from), subject)
 
 const latestOf = (call: Call, subject: string): Promise<Version | null> =>
-  call<Version>(`GET ${pathOf('subjects', subject)}/versions/latest`).catch(orNull)
+  call<Version>(`GET ${pathOf('subjects', subject)}/versions/latest?departures=true`).catch(orNull)
 
-/** After a soft deletion the versions count on, and after a permanent one the ids do. */
+/**
+ * After a soft deletion the versions count on. After a permanent one the ids do, unless another
+ * subject has kept the schema. Its departures from this subject then count on.
+ */
 async function idOf(call: Call, subject: string, latest: Version): Promise<string> {
   const list = `GET ${pathOf('subjects', subject)}/versions`
-  const { version, id } =
+  const { version, id, departures } =
     latest.version === 1
       ? latest
-      : await call<Version>(`${list}/${(await call<number[]>(list))[0]}`)
-  return `${version} ${id}`
+      : await call<Version>(`${list}/${(await call<number[]>(list))[0]}?departures=true`)
+  return [version, id, departures ?? []].flat().join(' ')
 }
 
 /** A reference without a version means the latest. */
@@ -73,17 +101,10 @@ async function levelsOf(call: Call, subject: string): Promise<Partial<Fields>> {
   return { level, inherited: hasOwn ? outer['compatibilityLevel'] : undefined }
 }
 
-async function lookUp(call: Call, subject: string, fields: Fields): Promise<Version | null> {
-  try {
-    return await call<Version>(
-      `POST ${pathOf('subjects', subject)}`,
-      await bodyOf(call, subject, fields),
-    )
-  } catch (error) {
-    if (isRefusal(error)) return null
-    throw error
-  }
-}
+const lookUp = (call: Call, subject: string, fields: Fields): Promise<Version | null> =>
+  bodyOf(call, subject, fields)
+    .then((body) => call<Version>(`POST ${pathOf('subjects', subject)}`, body))
+    .catch(unlessRefused)
 
 const fieldsOf = ({ schemaType = 'AVRO', schema, references = [] }: Version): Fields => ({
   type: schemaType.toLowerCase(),
@@ -114,6 +135,7 @@ export const schemas: Driver = {
   read: (cluster, wanted) =>
     cluster.http(async (call) => {
       const names = wanted === null ? await call<string[]>('GET /subjects') : [...wanted.keys()]
+      await isSameCluster(cluster.client, call, names[0])
       const subjects = new Map(names.map((name) => [name, wanted?.get(name)?.fields]))
       const changing = new Set<string>()
       const states: State[] = []
@@ -144,10 +166,13 @@ export const schemas: Driver = {
       return states
     }),
 
-  check(run, changes) {
+  async check(run, changes) {
+    const [first] = changes
+    if (first && !(await run.http((call) => isSameCluster(run.client, call, first.name))))
+      run.warn?.(first, UNPROVEN)
     const due = changes.filter(addsVersion)
     const changing = new Set(due.map(({ name }) => name))
-    return sendEach(run, due, async (call, change) => {
+    await sendEach(run, due, async (call, change) => {
       const fields = change.item?.fields ?? {}
       // The registry can judge a schema only once its references exist.
       if (referencesOf(fields).some((one) => changing.has(targetOf(change.name, one)))) return

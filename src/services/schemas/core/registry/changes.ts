@@ -90,11 +90,12 @@ function depart(editor: Editor, subject: string, leaving: readonly Version[]): v
   const isImport = modeOf(state, subject) === 'IMPORT'
   for (const at of leaving) {
     const { context, id } = at.stored
-    if (at.isDeleted && state.departures.get(subject)?.has(id)) continue
+    const { count = 0 } = state.departures.get(subject)?.get(id) ?? {}
+    if (at.isDeleted && count > 0) continue
     const { version, rank } = ancestors.get(id) ?? {}
     const heir = at.isDeleted || isImport ? undefined : (heirs.get(at) ?? last)
     const key = { keytype: 'NOOP', subject: `${context}had:${id}:${subject}` }
-    editor.write(key, { formerId: id, of: subject, version, rank, heir })
+    editor.write(key, { formerId: id, of: subject, version, rank, heir, count: count + 1 })
   }
 }
 

@@ -76,6 +76,9 @@ export async function versionJson(
     ...schema,
     ...(isDeleted && { deleted: true }),
     ...('topic' in request.query && lineageAt(state, request)),
+    ...(flag(request, 'departures') && {
+      departures: state.departures.get(subject)?.get(stored.id)?.count,
+    }),
   }
 }
 

@@ -49,6 +49,8 @@ export interface Departure {
   readonly rank: number
   /** The id of the next live version, or else 'withdrawn' or 'none'. Any other value is unknown. */
   readonly heir: unknown
+  /** How often it has left. */
+  readonly count: number
 }
 
 /** The ids of one context. */
@@ -252,13 +254,14 @@ export class State {
   }
 
   #note(subject: string, value: NonNullable<Decoded['value']>): void {
-    const { id, digest, gaps, formerId, of, version, rank, heir } = value
+    const { id, digest, gaps, formerId, of, version, rank, heir, count } = value
     if (isPositive(formerId) && typeof of === 'string') {
       const all = this.departures.get(of) ?? new Map<number, Departure>()
       if (!all.has(formerId)) this.#bytes += RETIRED_BYTES + of.length
       const place = {
         version: isPositive(version) ? version : 0,
         rank: typeof rank === 'number' ? rank : formerId,
+        count: isPositive(count) ? count : 1,
       }
       this.departures.set(of, all.set(formerId, { id: formerId, ...place, heir }))
       addTo(this.#formerOwners, contextOf(of) + formerId, of)
