@@ -12,7 +12,7 @@ import { Session } from '../cluster/session.ts'
 import { STRATALOG, type Context, type Stratalog } from '../cluster/spec.ts'
 import { byAge, core, Kube, orAbsent, type Settings, type Type } from '../kube.ts'
 import type { Pass } from '../loops.ts'
-import { failure, log, report, type Reported } from '../status.ts'
+import { announce, failure, log, report, type Reported } from '../status.ts'
 import { Application, deletesData, isOurs, type Listing } from './apply.ts'
 import { holdRights, isDeleted, isHeld, setFinalizer } from './finalizers.ts'
 
@@ -78,6 +78,18 @@ async function reportOutage(kube: Kube, object: Reported, error: unknown): Promi
 export function resourcesPass(context: Context): Pass {
   const { kube } = context
   const sessions = new Map<string, Session>()
+  const remindMs = new Map<string, number>()
+  /** A cluster that answers may be Ready, and a deleted resource has no status. Rethrows. */
+  async function reportStall(cluster: Stratalog, error: unknown): Promise<never> {
+    const { name } = cluster.metadata
+    if (Date.now() >= (remindMs.get(name) ?? 0)) {
+      const cause = failure(error).message
+      const message = `Cannot apply the resources, so deleted users keep their access: ${cause}`
+      await announce(kube, cluster, failure(message))
+      remindMs.set(name, Date.now() + RESYNC_MS)
+    }
+    throw error
+  }
   return async () => {
     const { holdsCluster, ...listing } = await listAll(context)
     const { clusters } = listing
@@ -98,7 +110,9 @@ export function resourcesPass(context: Context): Pass {
       sessions.set(name, session)
       const application = new Application(context, cluster, listing)
       const reportOn = await session
-        .use(context, cluster, (connection) => application.run(connection))
+        .use(context, cluster, (connection) =>
+          application.run(connection).catch((error: unknown) => reportStall(cluster, error)),
+        )
         .then(() => (object: Reported) => application.reportOn(object))
         .catch((error: unknown) => {
           log(`resources of ${kube.namespace}/${name}`, failure(error).message)

@@ -237,3 +237,15 @@ test("the deletion of a provider's user names its tokens", async () => {
   await settled()
   expect(await warnings()).toContain('stratalog user revoke tokened')
 })
+
+test('a deletion that no pass can apply is reported on the cluster', async () => {
+  const user = await create('User', 'stalled')
+  await pass()
+  await stage.ok('topic alter __stratalog_apply --config max.message.bytes=10')
+  await kube.delete(user)
+  await pass()
+  expect(await stage.ok('user list')).toContain('stalled')
+  expect(await warnings()).toContain('deleted users keep their access')
+  await stage.ok('topic alter __stratalog_apply --config max.message.bytes=1000000')
+  expect(await settled()).not.toContain('stalled')
+})
