@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { SecureFixture } from '../security/fixture.ts'
-import { resource } from './samples.ts'
+import { resource, rule } from './samples.ts'
 import { isolateBroker } from './unconfirmed.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
@@ -61,3 +61,14 @@ test.each(['password', 'certificate'])(
     expect(await apply([user(method)])).toBe('')
   },
 )
+
+test('the revocation of a name that the cluster does not know gets a warning', async () => {
+  expect(await apply([user('external', { revoked: true })])).toContain('exactly this name')
+})
+
+test('a wildcard that reaches the ledger gets a warning', async () => {
+  const acls = [rule('*', 'Read'), rule('__stratalog_apply', 'Write')]
+  expect(await apply([user('external', { acls })])).toBe('')
+  acls.push(rule('*', 'Write'))
+  expect(await apply([user('external', { acls })])).toMatch(/^warning: .*acls\[2].*prune/)
+})

@@ -1,8 +1,11 @@
 // Applies schemas, pushes and links to two brokers.
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { startGateway } from '../../../edge/entry/server.ts'
 import { withRegistry } from '../../../src/cli/http.ts'
 import type { Io } from '../../../src/cli/io.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import { startBroker } from '../../../src/main.ts'
+import { runCli } from '../../support/cli.ts'
 import { startSink, type Sink } from '../../support/sink.ts'
 import { SecureFixture } from '../security/fixture.ts'
 import { resource, rule } from './samples.ts'
@@ -83,6 +86,48 @@ test("no schema goes to another cluster's HTTP port", async () => {
   expect(await apply([schema('astray')], flags, 2)).toContain('another cluster')
 })
 
+test("no schema goes to another cluster's gateway", async () => {
+  const http = { host: '127.0.0.1', port: 0 }
+  const start = async (name: string) => {
+    const own = { dataDir: stage.path(name), kafka: http, http, internal: http }
+    const broker = await startBroker({ ...own, logLevel: 'silent' })
+    onTestFinished(() => broker.close())
+    return broker
+  }
+  const [near, far] = [await start('near'), await start('far')]
+  const brokers = [`http://127.0.0.1:${far.http?.port}`]
+  const gateway = await startGateway({
+    ...{ http, brokers, store: null, auth: null, cache: null, environment: {} },
+    ...{ log: () => undefined, failed: () => undefined },
+  })
+  onTestFinished(() => gateway.close())
+  const run = ({ kafka }: typeof near, ...words: string[]) =>
+    runCli(
+      [...words, `--bootstrap=127.0.0.1:${kafka.port}`, `--url=http://127.0.0.1:${gateway.port}`],
+      { input: [schema('astray')] },
+    )
+  expect((await run(near, 'apply', '-')).err).toContain('another cluster')
+  expect((await run(near, 'export', '--only=schema')).err).toContain('another cluster')
+  expect(await run(far, 'apply', '-', '--owner=far')).toMatchObject({ code: 0, err: '' })
+})
+
+test('a prune spares a subject that was deleted and created again with the same id', async () => {
+  const key = { schema: '"string"' }
+  await registry('POST /subjects/holder-key/versions', key)
+  for (const deletions of [1, 2]) {
+    const purge = async () => {
+      for (const query of ['', '?permanent=true']) await registry(`DELETE /subjects/again${query}`)
+    }
+    await apply([schema('again', '', key)])
+    await purge()
+    await registry('POST /subjects/again/versions', key)
+    expect(await apply([], '--prune --yes'), `${deletions}`).toContain('made anew by hand')
+    await purge()
+  }
+  await apply([schema('again', '', key)])
+  expect(await apply([], '--prune --yes')).toContain('- schema again')
+})
+
 test('a push outlasts the failure of its successor', async () => {
   await apply([topic('old'), push('old')])
   await apply([topic('old'), push('typo')], '--prune --yes', 2)
@@ -107,6 +152,13 @@ test('a run tells why a push may skip records, or stays blocked', async () => {
   await expect.poll(() => stage.ok('push list'), PATIENT).toContain('blocked')
   expect(await apply([push('stuck')], '', 1)).toContain('does not exist')
   await apply([compacted, push('stuck')])
+})
+
+test('a run tells of a push that stays paused', async () => {
+  const files = [topic('idle'), push('idle')]
+  await apply(files)
+  await stage.ok('push pause idle')
+  expect(await apply(files)).toContain('it is paused')
 })
 
 test("an export carries no consent to a rebuild's losses", async () => {

@@ -13,6 +13,7 @@ import {
   type Driver,
   type Fields,
   type Item,
+  type Run,
   type State,
 } from '../model.ts'
 import type { Fault } from '../resource.ts'
@@ -25,6 +26,9 @@ export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
 /** The state of certificates that a person has revoked. Files never lift it. */
 export const BARRED = 'revoked'
+
+const UNKNOWN =
+  'it had no password, token, ACL or role; make sure that its logins have exactly this name'
 
 /** Tells how to end a revocation. */
 export const revokedText = (subject: string): string =>
@@ -87,6 +91,27 @@ const requestsOf = ({ name, edits }: Change): AccessChange[] =>
       : { action: to ? 'refuse' : 'admit', subject: certificatesOf(userPrincipal(name)) },
   )
 
+async function sendAccess(run: Run, change: Change, request: AccessChange): Promise<void> {
+  const { item, resource } = change
+  // Of the two names of a certificate, one is always unknown.
+  const isExact = resource?.kind === 'User' && resource.spec.authentication !== 'certificate'
+  const onUnknown = (): Promise<void> => {
+    if (isExact && request.action === 'revoke') run.warn?.(change, UNKNOWN)
+    return Promise.resolve()
+  }
+  run.client.stopped.throwIfAborted()
+  run.demandLead?.()
+  try {
+    const warning = await changeAccess(run.client, request, onUnknown)
+    if (warning) run.warn?.(change, warning.replace('warning: ', '').trim())
+  } catch (error) {
+    if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
+    // Brokers without logins accept no certificate.
+    const isMoot = error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED
+    if (!isMoot || item?.fields === REVOKED) run.fail(change, error.message)
+  }
+}
+
 /** Names, with their revocations. */
 export const logins: Driver = {
   async read({ client }, wanted) {
@@ -103,21 +128,8 @@ export const logins: Driver = {
     })
   },
 
-  async write({ client, demandLead, fail, warn }, changes) {
-    for (const change of changes) {
-      for (const request of requestsOf(change)) {
-        client.stopped.throwIfAborted()
-        demandLead?.()
-        try {
-          const warning = await changeAccess(client, request)
-          if (warning) warn?.(change, warning.replace('warning: ', '').trim())
-        } catch (error) {
-          if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
-          // Brokers without logins accept no certificate.
-          const isMoot = error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED
-          if (!isMoot || change.item?.fields === REVOKED) fail(change, error.message)
-        }
-      }
-    }
+  async write(run, changes) {
+    for (const change of changes)
+      for (const request of requestsOf(change)) await sendAccess(run, change, request)
   },
 }

@@ -104,7 +104,8 @@ export const pushes: Driver = {
       const known = secret !== undefined && (await compare(client, name, secret))
       // A blocked push has drifted. The change gives it the secrets and the rights of this run.
       const fields = { ...pushFields(push, options), ...(state === 'blocked' && { state }) }
-      states.push({ type: 'push' as const, name, id: String(createdMs), fields, ...known })
+      const warning = state === 'paused' ? 'it is paused, which files do not undo' : undefined
+      states.push({ type: 'push' as const, name, id: String(createdMs), fields, warning, ...known })
     }
     const listed = new Set(states.map(({ name }) => name))
     for (const [name, item] of wanted ?? [])

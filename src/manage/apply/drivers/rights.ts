@@ -1,5 +1,6 @@
 // Reads and writes ACLs, the members of roles, and quotas.
 import { ErrorCode } from '../../../base/error-codes.ts'
+import { LEDGER_TOPIC } from '../../../cluster/topic-name.ts'
 import { aclKey, Operation, PatternType, Permission } from '../../../security/acl/acl.ts'
 import { ResourceType, wireFilter, type Acl } from '../../../security/acl/acl.ts'
 import { aclText } from '../../../security/acl/names.ts'
@@ -44,6 +45,22 @@ async function needAuthorizer(run: Run, changes: readonly Change[]): Promise<voi
     run.fail(change, `the brokers enforce no ACLs; ${remedy}`)
 }
 
+/** Whether a rule lets its principal write the ledger, although it does not name it. */
+function opensLedger(acl: Acl): boolean {
+  const { resourceName: name, operation } = acl
+  const matches =
+    acl.patternType === PatternType.PREFIXED ? LEDGER_TOPIC.startsWith(name) : name === '*'
+  const writes = operation === Operation.WRITE || operation === Operation.ALL
+  return (
+    matches &&
+    writes &&
+    acl.resourceType === ResourceType.TOPIC &&
+    acl.permission === Permission.ALLOW
+  )
+}
+
+const OPEN_LEDGER = `it includes ${LEDGER_TOPIC}, which decides what a prune or the operator deletes`
+
 /** Single ACLs. */
 export const acls: Driver = {
   label: (name) => aclText(aclOf(name)),
@@ -61,7 +78,11 @@ export const acls: Driver = {
       }),
     )
   },
-  check: needAuthorizer,
+  check(run, changes) {
+    for (const change of changes)
+      if (change.item && opensLedger(aclOf(change.name))) run.warn?.(change, OPEN_LEDGER)
+    return needAuthorizer(run, changes)
+  },
   async write(run, changes) {
     const added = changes.filter(({ item }) => item !== undefined)
     const removed = changes.filter(({ item }) => item === undefined)
