@@ -59,7 +59,7 @@ async function unclaimed(connection: Connection, claims: readonly Claim[]): Prom
     one.read(connection, new Map()),
   )
   return Map.groupBy(
-    (await Promise.all(reads)).flat().filter((one) => !known.has(keyOf(one))),
+    (await Promise.all(reads)).flat().filter((one) => !one.isCopy && !known.has(keyOf(one))),
     ({ type, name }) => {
       if (type === 'acl') return ACCESS + aclOf(name).principal
       return ACCESS + (type === 'user' ? userPrincipal(name) : memberOf(name)[1])

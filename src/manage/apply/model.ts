@@ -73,6 +73,8 @@ export interface State extends Named {
   readonly list?: string
   /** Whether the cluster has the wanted secret. Absent if it cannot tell. */
   readonly hasSecret?: boolean
+  /** Marks an undeclared ACL that a link has copied, and would bring back. It is no drift. */
+  readonly isCopy?: boolean
   /** The topics that a link has created as its mirrors. */
   readonly mirrors?: readonly string[]
   /** Tells how it differs from its resource in a way that no change repairs. */

@@ -17,7 +17,8 @@ export async function observe(
   cluster: Cluster,
   { items, lists: complete }: Pick<Wanted, 'items' | 'lists'>,
   recorded: readonly Claim[],
-): Promise<Pick<Observed, 'states' | 'fingerprints' | 'superUsers'>> {
+): Promise<Pick<Observed, 'states' | 'fingerprints' | 'superUsers'> & { copies: State[] }> {
+  const copies: State[] = []
   const states = new Map<string, State>()
   const types = new Set<string>([...items, ...recorded].map(({ type }) => type))
   for (const key of complete.keys()) types.add(key.slice(0, key.indexOf(' ')))
@@ -28,7 +29,8 @@ export async function observe(
     for (const claim of recorded) if (claim.type === type) names.set(claim.name, null)
     for (const item of items) if (item.type === type) names.set(item.name, item)
     for (const state of await driverOf(cluster, type).read(cluster, names))
-      states.set(keyOf(state), state)
+      if (state.isCopy) copies.push(state)
+      else states.set(keyOf(state), state)
   }
   const fingerprints = new Map<string, string>()
   const { clusterId } = await cluster.client.metadata([])
@@ -44,6 +46,7 @@ export async function observe(
   }
   return {
     states,
+    copies,
     fingerprints,
     superUsers: hasUsers ? await superUsers(cluster.client) : new Set(),
   }

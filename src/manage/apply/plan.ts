@@ -3,10 +3,10 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
-import { ACCESS, diff, type Difference, type Observed, type Policy } from './diff.ts'
+import { ACCESS, diff, isGrant, type Difference, type Observed, type Policy } from './diff.ts'
 import { driverOf, faultOf } from './drivers/all.ts'
 import { lockedOut, oldCertificates, oldTokens } from './drivers/logins.ts'
-import { isDeny } from './drivers/rights.ts'
+import { isDeny, listsOf } from './drivers/rights.ts'
 import { allowsEveryone, certificateUsers } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readLedger, type Ledger } from './ledger.ts'
@@ -19,6 +19,7 @@ import {
   type Cluster,
   type Item,
   type Run,
+  type State,
 } from './model.ts'
 import { findUnwritten, observe } from './observe.ts'
 import { stagesOf } from './order.ts'
@@ -121,7 +122,7 @@ export async function makePlan(
     possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
   const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
   warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
-  warnings.push(...oldTokens(wanted.items, recorded))
+  warnings.push(...oldTokens(wanted.items, recorded), ...copiedGrants(seen.copies, wanted.lists))
   const isReleased = releasesOf(declaration, options)
   return {
     ...difference,
@@ -237,6 +238,15 @@ function refuseTrespasses(
     refused: new Set(wanted.items.filter((one) => trespassers.has(one.resource)).map(keyOf)),
     rivals: [...new Set(trespasses.flatMap(({ owner }) => owner ?? []))],
   }
+}
+
+/** Warns of the rights that a link adds to a complete list. */
+function copiedGrants(copies: readonly State[], lists: Wanted['lists']): Fault[] {
+  return copies.filter(isGrant).flatMap((state) => {
+    const resource = lists.get(listsOf(state)[0])
+    const message = 'it stays, because a link copies it; revoke it in the source'
+    return resource ? faultOf({ ...state, resource, edits: [] }, message) : []
+  })
 }
 
 /** The files' own password goes only if its successor works. */

@@ -68,13 +68,12 @@ export const acls: Driver = {
     const response = await client.callAny(apis.describeAcls, EVERY_ACL)
     if (response.errorCode === ErrorCode.SECURITY_DISABLED) return []
     check(response.errorCode, 'Cannot list ACLs', response.errorMessage)
-    // A link would bring back its copies, so their absence from the files is no drift.
     const copied = new Set(wanted ? (await readCopies(client)).acls : [])
     return response.resources.flatMap(({ acls: entries, ...resource }) =>
-      entries.flatMap((entry) => {
+      entries.map((entry) => {
         const name = aclKey({ ...resource, ...entry, permission: entry.permissionType })
-        if (copied.has(name) && wanted?.has(name) !== true) return []
-        return { type: 'acl', name, fields: {}, list: entry.principal }
+        const isCopy = copied.has(name) && wanted?.has(name) !== true
+        return { type: 'acl', name, fields: {}, list: entry.principal, isCopy }
       }),
     )
   },

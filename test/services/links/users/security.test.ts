@@ -6,6 +6,7 @@ import type { Io } from '../../../../src/cli/io.ts'
 import { services } from '../../../../src/cli/wiring.ts'
 import { requestLink } from '../../../../src/services/links/commands/requests.ts'
 import { runCli } from '../../../support/cli.ts'
+import { resource } from '../../../cli/apply/samples.ts'
 import { SecureFixture } from '../../../cli/security/fixture.ts'
 import { PATIENT, holds, launch } from './fixture.ts'
 
@@ -152,6 +153,8 @@ test("ACLs follow for a user with Alter, and the target's own stay", async () =>
   const input = [await west.ok('export')]
   expect(new Set(input[0]?.match(/\b(app|both)\b/g))).toEqual(new Set(['both']))
   await west.ok('apply - --check', { input })
+  const bare = { input: [resource('User', 'app', { authentication: 'external', acls: [] })] }
+  expect((await west.run('apply - --check', bare)).err).toMatch(/User:app Read .* a link copies it/)
   await east.ok(
     'acl delete --allow-principal both --allow-principal app --operation Read --topic orders',
   )
