@@ -96,7 +96,7 @@ const settingText = (value: Config[string]): string =>
 
 /** Returns why a rule may miss the principal or the topic that it seems to name, or null. */
 function misspelling(principal: string, topic: string): string | null {
-  if (/^\w+:\s|\s$/.test(principal) || /[\s,]/.test(topic))
+  if (/^\w+:\s|\s$|^User:[^=]*,/.test(principal) || /[\s,]/.test(topic))
     return 'a space or a comma counts as a part of the name'
   if (!topic.startsWith('/') && /[^\w.*-]/.test(topic)) return 'no topic can have this name'
   if (principal === principal.normalize('NFKC')) return null
@@ -269,6 +269,8 @@ class Translator {
     const { user, clientId } = spec
     const ip = spec.ip && (canonicalAddress(spec.ip) ?? spec.ip)
     if ((user ?? clientId ?? ip) === undefined) this.#refuse(path, 'give user, clientId or ip')
+    if (user?.startsWith('User:') || user === '*' || clientId === '*')
+      this.#note('warnings', path, 'a quota takes one exact name, without User:, or <default>')
     const fields: Record<string, string> = {}
     for (const [field, key] of Object.entries(QUOTA_FIELDS)) {
       const value = spec[field as keyof typeof QUOTA_FIELDS]
@@ -355,6 +357,7 @@ class Translator {
     for (const [index, member] of (members ?? []).entries()) {
       const principal = member.includes(':') ? member : `User:${member}`
       this.#refuse(['members', index], roleChangeFault({ role, principal, isMember: true }))
+      this.#note('warnings', ['members', index], misspelling(principal, ''))
       this.#add('member', JSON.stringify([role, principal]), () => ['members', index])
     }
   }

@@ -72,3 +72,16 @@ test('a wildcard that reaches the ledger gets a warning', async () => {
   acls.push(rule('*', 'Write'))
   expect(await apply([user('external', { acls })])).toMatch(/^warning: .*acls\[2].*prune/)
 })
+
+test.each([
+  ['Role', { members: ['ann, bob'] }, 'a comma counts'],
+  ['Role', { members: ['ann '] }, 'a space'],
+  ['Quota', { user: 'User:ann', producerByteRate: 5000 }, 'without User:'],
+  ['Quota', { clientId: '*', producerByteRate: 5000 }, '<default>'],
+] as const)('a %s that misses its users gets a warning: %j', async (kind, spec, text) => {
+  expect(await apply([resource(kind, name, spec)], '--dry-run')).toContain(text)
+})
+
+test("a certificate's subject may have commas", async () => {
+  expect(await apply([resource('Role', name, { members: ['CN=ann,O=shop'] })])).toBe('')
+})
