@@ -123,7 +123,7 @@ export class Application {
     await missing.settle(connection)
     await missing.see(kube, own)
     await missing.record(kube)
-    this.#noteStrays(claims)
+    await this.#noteStrays(claims)
     const failed = joined(this.#faults, '')
     await (failed ? announce(kube, cluster, failure(failed)) : this.#tell(cluster, '', 'Deleted'))
   }
@@ -155,7 +155,7 @@ export class Application {
   }
 
   /** Reports the access whose resource can get no status. */
-  #noteStrays(claims: readonly Claim[]): void {
+  async #noteStrays(claims: readonly Claim[]): Promise<void> {
     const { objects, homeOf } = this.#listing
     const holders = new Set(claims.filter(isGrant).map(claimantOf))
     for (const name of [...holders].filter((one) => one !== '' && !this.#isServed(one))) {
@@ -164,7 +164,9 @@ export class Application {
     }
     for (const one of objects.filter((x) => !isOurs(x) && !homeOf(x) && holders.has(nameOf(x)))) {
       const remedy = 'correct its label, or delete it'
-      add(this.#faults, '', `${nameOf(one)} names another cluster and keeps its access; ${remedy}`)
+      const text = `names another cluster and keeps its access in ${this.#cluster.metadata.name}`
+      add(this.#faults, '', `${nameOf(one)} ${text}; ${remedy}`)
+      await this.#caution(ownerOf(one), `It ${text}; ${remedy}`)
     }
   }
 

@@ -61,7 +61,9 @@ async function listAll({ kube, settings }: Context): Promise<Listing & { holdsCl
 
 /** Strimzi's resources may belong to a cluster of Strimzi, so they get no report. */
 async function reportHomeless(kube: Kube, object: Reported): Promise<void> {
-  const message = `Set the label ${GROUP}/cluster to the name of a Stratalog in this namespace`
+  const message =
+    `Set the label ${GROUP}/cluster to the name of a Stratalog in this namespace; ` +
+    'until then, what it has applied stays in force'
   if (isDeleted(object) && isHeld(object)) await setFinalizer(kube, object, false)
   if (!isDeleted(object) && isOurs(object)) await report(kube, object, failure(message))
 }

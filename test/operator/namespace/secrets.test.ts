@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { needSecret } from '../../../infra/operator/cluster/keys.ts'
-import { secretData, secretText } from '../../../infra/operator/kube.ts'
+import { core, secretData, secretText } from '../../../infra/operator/kube.ts'
 import { resource, rule } from '../../cli/apply/samples.ts'
 import { isolateBroker } from '../../cli/apply/unconfirmed.ts'
 import {
@@ -173,6 +173,9 @@ test('a user who can no longer be listed, or names another cluster, is reported'
   await kube.patch(named('KafkaUser', 'stray'), {}, inCluster('kafka'))
   await pass()
   expect(await warnings()).toContain('KafkaUser/stray names another cluster')
+  // Its status may now be Strimzi's, and still says Ready.
+  const events = JSON.stringify(await kube.list(core('Event')))
+  expect(events).toMatch(/"involvedObject":\{[^}]*"name":"stray"[^}]*}[^}]*keeps its access in log/)
   await kube.delete(user)
   await settled()
 })
