@@ -11,6 +11,7 @@ import { canonicalAddress } from '../../security/acl/hosts.ts'
 import { codeOf } from '../../security/acl/names.ts'
 import { aclFault, roleChangeFault, whyUnmatchable } from '../../security/acl/validation.ts'
 import { userNameProblem } from '../../security/sasl/user-name.ts'
+import { qualified } from '../../services/schemas/ports/contexts.ts'
 import { isConcealed } from './concealed.ts'
 import { linkFields } from './drivers/links.ts'
 import { REVOKED } from './drivers/logins.ts'
@@ -147,7 +148,7 @@ class Translator {
         return
       }
       case 'Schema':
-        return this.#schema(spec.subject ?? name, spec)
+        return this.#schema(qualified('', spec.subject ?? name), spec)
       case 'Link':
         return this.#link(spec.linkName ?? name, spec)
       case 'Push':

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } fro
 import { startGateway } from '../../../edge/entry/server.ts'
 import { withRegistry } from '../../../src/cli/http.ts'
 import type { Io } from '../../../src/cli/io.ts'
+import { Transport } from '../../../src/client/transport.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { startBroker } from '../../../src/main.ts'
 import { runCli } from '../../support/cli.ts'
@@ -126,6 +127,21 @@ test('a prune spares a subject that was deleted and created again with the same 
   }
   await apply([schema('again', '', key)])
   expect(await apply([], '--prune --yes')).toContain('- schema again')
+})
+
+test('a subject is one object, with or without the default context', async () => {
+  await apply([schema('spelt')])
+  expect(await apply([schema(':.:spelt')], '--prune --yes')).toContain('No changes')
+})
+
+test('a gateway that cannot name its cluster gets a warning', async () => {
+  const { json } = Transport.prototype
+  const spy = vi.spyOn(Transport.prototype, 'json')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementation(function (this: Transport, path, options) {
+    return json.call(this, path.replace(/^\/(brokers|schemas\/origins)/, '/absent'), options)
+  })
+  expect(await apply([schema('unproven')])).toContain('cannot name its cluster')
 })
 
 test('a push outlasts the failure of its successor', async () => {

@@ -134,7 +134,9 @@ export const schemas: Driver = {
 
   read: (cluster, wanted) =>
     cluster.http(async (call) => {
-      const names = wanted === null ? await call<string[]>('GET /subjects') : [...wanted.keys()]
+      const all = wanted === null ? await call<string[]>('GET /subjects') : [...wanted.keys()]
+      // An older claim may spell a declared subject with its default context.
+      const names = all.filter((name) => name === qualified('', name))
       await isSameCluster(cluster.client, call, names[0])
       const subjects = new Map(names.map((name) => [name, wanted?.get(name)?.fields]))
       const changing = new Set<string>()
