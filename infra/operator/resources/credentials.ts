@@ -226,7 +226,7 @@ async function secretOf(home: Home, object: Reported, resource: User, old: KubeO
   return { secret: { ...old, ...SECRET, metadata, data }, isUnsaved: !isOwned || !isSame }
 }
 
-/** Warns if a certificate replaces one that has gone with its Secret, and that nothing has ended. */
+/** Warns if a certificate replaces one that has gone with its Secret, and still works. */
 async function cautionOf(home: Home, user: string, secret: KubeObject | null) {
   if (leafOf(secret) !== null || !home.certified.has(await home.certificateUser(user))) return
   const remedy = "end a leaked one with 'stratalog secure revoke' and its key from the audit log"

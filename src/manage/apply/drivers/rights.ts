@@ -59,7 +59,7 @@ function opensLedger(acl: Acl): boolean {
   )
 }
 
-const OPEN_LEDGER = `it includes ${LEDGER_TOPIC}, which decides what a prune or the operator deletes`
+const OPEN_LEDGER = `it includes ${LEDGER_TOPIC}, which decides what a prune deletes`
 
 /** Single ACLs. */
 export const acls: Driver = {
