@@ -100,6 +100,7 @@ export class Application {
       ...{ ...connection, kube, cluster, missing: missing.names },
       existing: new Set((await DRIVERS.user.read(connection, null)).map(({ name }) => name)),
       managed: new Set(claims.filter(isManaged).map(({ name }) => name)),
+      certified: new Set(claims.flatMap((one) => (one.method === 'certificate' ? one.name : []))),
       ...(await revocationsOf(client)),
       certificateUser: certificateUsers(client),
     }
@@ -122,7 +123,7 @@ export class Application {
     await missing.settle(connection)
     await missing.see(kube, own)
     await missing.record(kube)
-    this.#noteStrays(claims)
+    await this.#noteStrays(claims)
     const failed = joined(this.#faults, '')
     await (failed ? announce(kube, cluster, failure(failed)) : this.#tell(cluster, '', 'Deleted'))
   }
@@ -154,7 +155,7 @@ export class Application {
   }
 
   /** Reports the access whose resource can get no status. */
-  #noteStrays(claims: readonly Claim[]): void {
+  async #noteStrays(claims: readonly Claim[]): Promise<void> {
     const { objects, homeOf } = this.#listing
     const holders = new Set(claims.filter(isGrant).map(claimantOf))
     for (const name of [...holders].filter((one) => one !== '' && !this.#isServed(one))) {
@@ -163,7 +164,9 @@ export class Application {
     }
     for (const one of objects.filter((x) => !isOurs(x) && !homeOf(x) && holders.has(nameOf(x)))) {
       const remedy = 'correct its label, or delete it'
-      add(this.#faults, '', `${nameOf(one)} names another cluster and keeps its access; ${remedy}`)
+      const text = `names another cluster and keeps its access in ${this.#cluster.metadata.name}`
+      add(this.#faults, '', `${nameOf(one)} ${text}; ${remedy}`)
+      await this.#caution(ownerOf(one), `It ${text}; ${remedy}`)
     }
   }
 
@@ -220,7 +223,16 @@ export class Application {
       prunes: true,
       acceptsLoss: false,
       sources: sourcesOf(this.#context.kube, this.#provided),
+      onWarnings: async (warnings) => {
+        for (const one of warnings) await this.#caution(one.origin.owner, textOf(one))
+      },
     }
+  }
+
+  /** Records a warning at once. The cluster gets that of a deleted resource. */
+  #caution(owner: string, message: string): Promise<void> {
+    const object = this.#listing.objects.find((one) => ownerOf(one) === owner) ?? this.#cluster
+    return announce(this.#context.kube, object, { reason: 'Caution', message })
   }
 
   /** Returns false if a Secret was refused. It then does nothing, or a password is lost. */
@@ -232,16 +244,17 @@ export class Application {
     const refused = new Set(plan.faults.map(({ origin }) => origin.owner))
     for (const [owner, one] of sound) {
       if (!one.secret || !one.isUnsaved || refused.has(owner)) continue
+      if (one.caution) await this.#caution(owner, one.caution)
       await kube.save(one.secret).then(
         () => this.#provided.set(owner, { ...one, isUnsaved: false }),
         (error: unknown) => this.#fail(owner, error),
       )
     }
     if (sound.some(([owner]) => this.#faults.has(owner))) return false
+    // These come first, because the run drops the claims that they follow from.
+    for (const [{ type, name }, why] of plan.excess)
+      if (type === 'login') await this.#caution('', `${name} has no resource; ${why}`)
     this.#note(plan, await carryOut(connection, plan, options))
-    for (const [{ type, name }, why] of plan.kept)
-      if (type === 'login')
-        await announce(kube, this.#cluster, failure(`${name} has no resource; ${why}`))
     return true
   }
 
@@ -250,6 +263,7 @@ export class Application {
     for (const fault of warnings) add(this.#warnings, fault.origin.owner, textOf(fault))
     const owners = new Map(claims.map((one) => [keyOf(one), one.owner]))
     for (const [one, why] of excess) {
+      if (one.type === 'login') continue
       const text = `${labelOf(one)} stays; ${why}`
       const lists = listsOf(one)
       const lister = lists.map((list) => owners.get(`list ${list}`)).find(Boolean)

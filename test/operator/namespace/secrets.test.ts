@@ -2,8 +2,9 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { needSecret } from '../../../infra/operator/cluster/keys.ts'
-import { secretData, secretText } from '../../../infra/operator/kube.ts'
+import { core, secretData, secretText } from '../../../infra/operator/kube.ts'
 import { resource, rule } from '../../cli/apply/samples.ts'
+import { isolateBroker } from '../../cli/apply/unconfirmed.ts'
 import {
   create,
   get,
@@ -172,6 +173,9 @@ test('a user who can no longer be listed, or names another cluster, is reported'
   await kube.patch(named('KafkaUser', 'stray'), {}, inCluster('kafka'))
   await pass()
   expect(await warnings()).toContain('KafkaUser/stray names another cluster')
+  // Its status may now be Strimzi's, and still says Ready.
+  const events = JSON.stringify(await kube.list(core('Event')))
+  expect(events).toMatch(/"involvedObject":\{[^}]*"name":"stray"[^}]*}[^}]*keeps its access in log/)
   await kube.delete(user)
   await settled()
 })
@@ -207,4 +211,44 @@ test('a name that the brokers would escape gets no certificate', async () => {
   await pass()
   expect(await verdict('User', 'plus')).toMatch(/^Failed/)
   expect(await get('Secret', 'plus')).toBeNull()
+})
+
+test("a user's deletion names the broker that it has not reached", async () => {
+  const user = await create('User', 'reached')
+  await pass()
+  isolateBroker()
+  await kube.delete(user)
+  await pass()
+  expect(await warnings()).toContain('user reached: broker 3 did not confirm')
+})
+
+test('a certificate that replaces a deleted one warns of that', async () => {
+  const user = await create('KafkaUser', 'swapped', TLS)
+  await settled()
+  expect(await warnings()).not.toContain('swapped')
+  // No pass sees the deletion, as with `kubectl replace --force`.
+  for (const one of [user, named('Secret', 'swapped')]) await kube.delete(one)
+  await create('KafkaUser', 'swapped', TLS)
+  await settled()
+  expect(await warnings()).toContain('earlier certificates of swapped still work')
+})
+
+test("the deletion of a provider's user names its tokens", async () => {
+  const user = await create('User', 'tokened', { authentication: 'external' })
+  await pass()
+  await kube.delete(user)
+  await settled()
+  expect(await warnings()).toContain('stratalog user revoke tokened')
+})
+
+test('a deletion that no pass can apply is reported on the cluster', async () => {
+  const user = await create('User', 'stalled')
+  await pass()
+  await stage.ok('topic alter __stratalog_apply --config max.message.bytes=10')
+  await kube.delete(user)
+  await pass()
+  expect(await stage.ok('user list')).toContain('stalled')
+  expect(await warnings()).toContain('deleted users keep their access')
+  await stage.ok('topic alter __stratalog_apply --config max.message.bytes=1000000')
+  expect(await settled()).not.toContain('stalled')
 })

@@ -13,6 +13,7 @@ import {
   type Driver,
   type Fields,
   type Item,
+  type Run,
   type State,
 } from '../model.ts'
 import type { Fault } from '../resource.ts'
@@ -25,6 +26,9 @@ export const NO_CERTIFICATES = { field: 'certificates', to: 'refused' } as const
 
 /** The state of certificates that a person has revoked. Files never lift it. */
 export const BARRED = 'revoked'
+
+const UNKNOWN =
+  'it had no password, token, ACL or role; make sure that its logins have exactly this name'
 
 /** Tells how to end a revocation. */
 export const revokedText = (subject: string): string =>
@@ -66,12 +70,47 @@ export function oldCertificates(
   })
 }
 
+/** Warns of the users that leave their provider. No change ends only a user's tokens. */
+export function oldTokens(items: readonly Item[], claims: readonly Claim[]): Fault[] {
+  const isExternal = ({ method }: Item | Claim): boolean => method === 'external'
+  const left = new Set(claims.filter(isExternal).map(keyOf))
+  for (const item of items)
+    if (isExternal(item) || item.fields === REVOKED) left.delete(keyOf(item))
+  return items
+    .filter((item) => left.has(keyOf(item)))
+    .map(({ name, resource: { origin } }) => {
+      const message = `a provider's tokens for ${name} still work; disable the user there`
+      return { origin, path: [], message }
+    })
+}
+
 const requestsOf = ({ name, edits }: Change): AccessChange[] =>
   edits.map(({ field, to }) =>
     field === 'revoked'
       ? { action: 'revoke', subject: userPrincipal(name) }
       : { action: to ? 'refuse' : 'admit', subject: certificatesOf(userPrincipal(name)) },
   )
+
+async function sendAccess(run: Run, change: Change, request: AccessChange): Promise<void> {
+  const { item, resource } = change
+  // Of the two names of a certificate, one is always unknown.
+  const isExact = resource?.kind === 'User' && resource.spec.authentication !== 'certificate'
+  const onUnknown = (): Promise<void> => {
+    if (isExact && request.action === 'revoke') run.warn?.(change, UNKNOWN)
+    return Promise.resolve()
+  }
+  run.client.stopped.throwIfAborted()
+  run.demandLead?.()
+  try {
+    const warning = await changeAccess(run.client, request, onUnknown)
+    if (warning) run.warn?.(change, warning.replace('warning: ', '').trim())
+  } catch (error) {
+    if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
+    // Brokers without logins accept no certificate.
+    const isMoot = error instanceof KafkaError && error.code === ErrorCode.SECURITY_DISABLED
+    if (!isMoot || item?.fields === REVOKED) run.fail(change, error.message)
+  }
+}
 
 /** Names, with their revocations. */
 export const logins: Driver = {
@@ -89,21 +128,8 @@ export const logins: Driver = {
     })
   },
 
-  async write({ client, demandLead, fail }, changes) {
-    for (const change of changes) {
-      for (const request of requestsOf(change)) {
-        client.stopped.throwIfAborted()
-        demandLead?.()
-        const problem = await changeAccess(client, request).catch((error: unknown) => {
-          if (error instanceof OperatingError) return error.message
-          if (!(error instanceof KafkaError)) throw error
-          // Brokers without logins accept no certificate.
-          const isMoot =
-            error.code === ErrorCode.SECURITY_DISABLED && change.item?.fields !== REVOKED
-          return isMoot ? '' : error.message
-        })
-        if (problem !== '') fail(change, problem.trim())
-      }
-    }
+  async write(run, changes) {
+    for (const change of changes)
+      for (const request of requestsOf(change)) await sendAccess(run, change, request)
   },
 }

@@ -1,6 +1,7 @@
 // Reads and writes ACLs, the members of roles, and quotas.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import type { Reach } from '../../../ports/admin/security.ts'
+import { LEDGER_TOPIC } from '../../../cluster/topic-name.ts'
 import { aclKey, Operation, PatternType, Permission } from '../../../security/acl/acl.ts'
 import { ResourceType, wireFilter, type Acl } from '../../../security/acl/acl.ts'
 import { aclText } from '../../../security/acl/names.ts'
@@ -57,6 +58,22 @@ function reached<Response extends Reach>(
   return response
 }
 
+/** Whether a rule lets its principal write the ledger, although it does not name it. */
+function opensLedger(acl: Acl): boolean {
+  const { resourceName: name, operation } = acl
+  const matches =
+    acl.patternType === PatternType.PREFIXED ? LEDGER_TOPIC.startsWith(name) : name === '*'
+  const writes = operation === Operation.WRITE || operation === Operation.ALL
+  return (
+    matches &&
+    writes &&
+    acl.resourceType === ResourceType.TOPIC &&
+    acl.permission === Permission.ALLOW
+  )
+}
+
+const OPEN_LEDGER = `it includes ${LEDGER_TOPIC}, which decides what a prune deletes`
+
 /** Single ACLs. */
 export const acls: Driver = {
   label: (name) => aclText(aclOf(name)),
@@ -64,17 +81,20 @@ export const acls: Driver = {
     const response = await client.callAny(apis.describeAcls, EVERY_ACL)
     if (response.errorCode === ErrorCode.SECURITY_DISABLED) return []
     check(response.errorCode, 'Cannot list ACLs', response.errorMessage)
-    // A link would bring back its copies, so their absence from the files is no drift.
     const copied = new Set(wanted ? (await readCopies(client)).acls : [])
     return response.resources.flatMap(({ acls: entries, ...resource }) =>
-      entries.flatMap((entry) => {
+      entries.map((entry) => {
         const name = aclKey({ ...resource, ...entry, permission: entry.permissionType })
-        if (copied.has(name) && wanted?.has(name) !== true) return []
-        return { type: 'acl', name, fields: {}, list: entry.principal }
+        const isCopy = copied.has(name) && wanted?.has(name) !== true
+        return { type: 'acl', name, fields: {}, list: entry.principal, isCopy }
       }),
     )
   },
-  check: needAuthorizer,
+  check(run, changes) {
+    for (const change of changes)
+      if (change.item && opensLedger(aclOf(change.name))) run.warn?.(change, OPEN_LEDGER)
+    return needAuthorizer(run, changes)
+  },
   async write(run, changes) {
     const added = changes.filter(({ item }) => item !== undefined)
     const removed = changes.filter(({ item }) => item === undefined)
