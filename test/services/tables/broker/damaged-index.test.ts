@@ -6,6 +6,9 @@ import { Api } from '../../../broker/authorization/secured.ts'
 import { BrokerFixture } from '../../../broker/fixture.ts'
 import { until } from '../../../support/wait.ts'
 
+/** A page of SQLite, and its checksum. */
+const PAGE_BYTES = 4100
+
 test('a scrub finds a changed term in the file of an index, and rebuilds it', async () => {
   const lab = await BrokerFixture.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
   const urlOf = (path: string) => `http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts${path}`
@@ -46,6 +49,50 @@ test('a scrub finds a changed term in the file of an index, and rebuilds it', as
     expect(await verify()).toMatchObject({ findings, omissions: [] })
     const after = await until(verify, ({ omissions }) => omissions.length === 0)
     expect(after.findings).toEqual([])
+  } finally {
+    await lab.close()
+  }
+}, 120_000)
+
+test('a scrub finds an older page in the index of a lone broker', async () => {
+  const lab = await BrokerFixture.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
+  const call = async (method: string, path: string, json?: unknown): Promise<unknown> => {
+    const url = `http://127.0.0.1:${lab.broker.http.port}/v1/tables/carts${path}`
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(url, { method, headers, body: JSON.stringify(json) })
+    return response.ok ? response.json() : null
+  }
+  const value = () => until(() => call('GET', '/keys/a'), Boolean)
+  const verify = async () => {
+    const client = await lab.client()
+    const poll = (scrubId: number) =>
+      client.call(Api.verifyReplicas, 0, { scrubId, topic: 'carts' })
+    const { scrubId } = await poll(-1)
+    return until(
+      () => poll(scrubId),
+      ({ isDone }) => isDone,
+    )
+  }
+  /** Returns the index's file, as a stop writes it. */
+  const put = async (text: string): Promise<[string, Buffer]> => {
+    await call('PUT', '/keys/a', text)
+    await value()
+    await lab.restart()
+    const names = readdirSync(lab.directory ?? '', { recursive: true, encoding: 'utf8' })
+    const path = join(lab.directory ?? '', names.find((name) => name.endsWith('.db')) ?? '')
+    return [path, readFileSync(path)]
+  }
+  try {
+    await call('PUT', '', { partitions: 1 })
+    const [[, old], [path, file]] = [await put('before'), await put('after')]
+    await value()
+    expect(await verify()).toMatchObject({ findings: [], omissions: [] })
+    const start = old.indexOf('"before"') - (old.indexOf('"before"') % PAGE_BYTES)
+    old.copy(file, start, start, start + PAGE_BYTES)
+    writeFileSync(path, file, { flag: 'r+' })
+    const findings = [{ state: 'repairing', reason: expect.stringContaining('older than its log') }]
+    expect(await verify()).toMatchObject({ findings, omissions: [] })
+    expect(await value()).toBe('after')
   } finally {
     await lab.close()
   }

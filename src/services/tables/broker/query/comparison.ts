@@ -1,6 +1,7 @@
 // Compares the indexes of a partition's replicas for the scrubber. The leader makes each member
 // inspect its index, asks all for their hash trees at one offset, and has the outvoted ones
 // rebuilt. A member that finds damage rebuilds by itself. The leader has one vote like any member.
+// Without another member, it compares its index with its log.
 import { KafkaError, OperatingError, isDamage } from '../../../../base/errors.ts'
 import { KiB } from '../../../../base/units.ts'
 import { TARGET } from '../../../../broker/cluster-log/methods.ts'
@@ -15,6 +16,7 @@ import type { Inspected, InspectionStep } from '../../ports/table-index.ts'
 import type { TablesDeps } from '../context.ts'
 import type { TableReplica } from '../replica.ts'
 import type { TableReplicas } from '../replicas.ts'
+import { isOutdated } from './outdated.ts'
 
 /** One call walks about this much, in at most this many steps. */
 const WALK = { bytes: 256 * KiB, stepsMax: 32 }
@@ -26,6 +28,7 @@ const LEASE_MS = 600_000
 /** A difference must show at this many offsets. A compaction during one can feign it. */
 const ROUNDS = 2
 const OUTVOTED = 'The index of the table differs from the other replicas'
+const OUTDATED = 'The index of the table has rows that are older than its log'
 
 interface Request extends Target, Omit<InspectionStep, 'action'> {
   readonly action: InspectionStep['action'] | 'rebuild'
@@ -83,6 +86,7 @@ export class Comparisons {
     const id = random.reduce((value, byte) => value * 256 + byte, 0)
     const target = { id, topicId: identity.topicId, partition: identity.index }
     const members = new Set(placement.copyset)
+    const { selfId } = this.#deps.member.peers
     const rebuilt: { broker: number; reason: string }[] = []
     const absent: number[] = []
     const ask: Ask = async (action, { ids = [...members], offset = 0 } = {}) => {
@@ -103,6 +107,11 @@ export class Comparisons {
         walking = steps.filter(({ isDone }) => !isDone)
       }
       if (members.size > 1) await ask('rebuild', { ids: await outvoted(ask) })
+      else if (members.has(selfId)) {
+        const own = await this.#replicas.open(target)
+        if (await isOutdated(this.#deps, own, target, pace))
+          rebuilt.push({ broker: selfId, reason: this.#rebuild(own, OUTDATED).damage })
+      }
       return { rebuilt, absent }
     } finally {
       const end = { ...target, action: 'end', offset: 0 } as const
