@@ -72,3 +72,9 @@ it('index keeps the indexes that others add meanwhile', async () => {
   const { indexes } = JSON.parse(await out('describe many --json')) as { indexes: object }
   expect(Object.keys(indexes).sort()).toEqual(names)
 })
+
+it('create says that a new time to live does not reach counters', async () => {
+  await out('create hits --partitions 1 --ttl 1h')
+  await out('increment hits a')
+  expect((await run('create hits --ttl 0')).err).toContain('existing counters')
+})

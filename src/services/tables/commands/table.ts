@@ -17,6 +17,8 @@ const COUNT = { min: 1, max: 1_000_000 }
 const POLL_STEPS_MAX = 3
 /** Attempts of a change of indexes that others keep changing. */
 const ATTEMPTS_MAX = 10
+const KEPT_EXPIRY =
+  'note: existing counters, and keys with their own time to live, keep their expiry\n'
 const CONFLICTS = ['ordered', 'siblings', 'last-write-wins'] as const
 
 /** The `table` command with its subcommands. */
@@ -68,7 +70,8 @@ function createCommand(io: Io): Command {
       }
       const made = await withTable(name, flags, io, async (connection) => {
         const defined = await connection.table.define(definition)
-        await awaitBuild(io, connection)
+        const info = await awaitBuild(io, connection)
+        if (ttl !== undefined && info?.keys !== 0) await io.err.write(KEPT_EXPIRY)
         return defined
       })
       if (flags.json === true) await printJson(io, made)
@@ -77,16 +80,17 @@ function createCommand(io: Io): Command {
 }
 
 /** Waits until the brokers have checked the keys of a former topic, as far as they tell. */
-async function awaitBuild(io: Io, { transport, path }: Connection): Promise<void> {
+async function awaitBuild(io: Io, { transport, path }: Connection): Promise<TableInfo | null> {
   for (let polls = 0; !io.stopped.aborted; polls++) {
     const info = await transport
       .json<TableInfo>(path, { retriesMax: 0, signal: io.stopped })
       // The definition is stored, even if this user may not describe it or a partition is down.
       .catch(() => null)
     if (info?.problem !== undefined) throw new CheckFailedError(info.problem)
-    if (info === null || info.progress === 1) return
+    if (info === null || info.progress === 1) return info
     await backOff(Math.min(polls, POLL_STEPS_MAX), io.stopped)
   }
+  return null
 }
 
 function listCommand(io: Io): Command {
