@@ -64,7 +64,7 @@ async function writesAt(
       for (let at = 0; at < part.length; at += batchLength(part, at)) {
         if (isControl(part, at) || recordCount(part, at) === 0) continue
         for (const { key, offset } of recordsOf(part, at, ports.compression))
-          if (key !== null && offset < end) writes.push({ key: Uint8Array.from(key), offset })
+          if (key !== null && offset < end) writes.push({ key: new Uint8Array(key), offset })
       }
     }
   } finally {
