@@ -33,7 +33,7 @@ const FEATURES: Record<FeatureName, (world: Fixture) => Feature | Promise<Featur
 /** Kafka's clients give up within a run. */
 const RETRIES = { forMs: 12_000, backoffMs: 100 }
 
-/** Without faults, a record is archived within the longest `tier.upload.max.lag.ms`, and a check. */
+/** Without faults, a record is archived within the longest upload lag, and a check. */
 const ARCHIVING_MS = 5000
 
 /** The result of one seed. */
