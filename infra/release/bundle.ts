@@ -29,12 +29,16 @@ export async function bundle(entry: string): Promise<Bundle> {
     },
     platform: 'browser',
     external: ['cloudflare:workers'],
+    optimization: { inlineConst: { mode: 'all', pass: 3 } },
     onLog: (level, log) => {
       if (level === 'warn') throw new Error(`${entry} cannot be a Worker: ${log.message}`)
     },
   })
   try {
-    const { output } = await build.generate({ format: 'esm', minify: true, codeSplitting: false })
+    // Licences stay. No later tool needs the annotations for tree shaking.
+    const comments = { legal: true, annotation: false, jsdoc: false }
+    const options = { format: 'esm', minify: true, codeSplitting: false, comments } as const
+    const { output } = await build.generate(options)
     const { code } = output[0]
     return { code, gzipBytes: gzipSync(code).length }
   } finally {
