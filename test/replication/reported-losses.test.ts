@@ -24,6 +24,20 @@ test.each([
   })(),
 )
 
+test.each([
+  ['powerCut', ['warn']],
+  ['kill', ['info']],
+  ['stop', []],
+] as const)('After a %s, a broker says that its disk could be a snapshot: %j', (end, levels) =>
+  scenario({}, async (it, cluster) => {
+    await it.produce('a')
+    await cluster.machine(1)[end]()
+    await cluster.machine(1).start()
+    const lines = cluster.logs.filter(({ event }) => event === 'the last stop was not clean')
+    expect(lines.map(({ level }) => level)).toEqual(levels)
+  })(),
+)
+
 test(
   'A lone broker warns if it drops a last write that may be damaged instead of torn',
   scenario(LONE, async (it, cluster) => {

@@ -131,6 +131,7 @@ export class RestartMarks {
       if (mark !== undefined) marks.push([identity, mark])
     }
     this.#warnOfReuse()
+    this.#warnOfCopy()
     await incomplete.recordStart(marks)
     if (incomplete.file.damaged !== null) registry.restored(incomplete.file.damaged)
     for (const file of this.#dropped) registry.dropped(file)
@@ -158,6 +159,16 @@ export class RestartMarks {
       lost: this.#torn.size > 0 ? 'a torn or damaged write' : this.#damage,
       count: topics.length,
       topics: topics.slice(0, NAMED_TOPICS_MAX),
+    })
+  }
+
+  /** Only the operator can tell a snapshot of a running broker's disk from a crash. */
+  #warnOfCopy(): void {
+    if (this.#damage === 'none' || this.#damage === 'disk') return
+    this.#deps.telemetry.log(this.isSameBoot ? 'info' : 'warn', 'the last stop was not clean', {
+      advice:
+        'if this disk is a snapshot, it may lack acknowledged records: stop its original, and ' +
+        'prefer an empty directory in a cluster',
     })
   }
 

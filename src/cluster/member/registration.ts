@@ -153,5 +153,6 @@ const removedError = (id: number): OperatingError =>
 export const replacedError = (id: number): OperatingError =>
   new OperatingError(
     'fenced',
-    `Another process has registered as broker ${id}: give each broker its own --node-id`,
+    `Another process has registered as broker ${id}: give each broker its own --node-id. If ` +
+      'that process runs from a copy of this disk, it may lack the last records, so keep this disk',
   )
