@@ -4,10 +4,15 @@
 // No copy may open a topic or a group that is not the link's. An ALLOW on a prefix or on `*` that
 // could is narrowed to the link's own. The mirror of a deleted topic gets no new ALLOW. A DENY
 // stays whole, because it may limit any other ACL. It follows wherever a copied ALLOW reaches, even
-// if the patterns exclude its name. The ACLs of a hold or a subject go with their topic, and those
-// of all subjects go with the registry.
+// if the patterns exclude its name. The ACLs of a hold, a push or a subject go with their topic,
+// and those of all subjects go with the registry.
 import { PatternType, Permission, ResourceType, WILDCARD } from '../../../security/acl/acl.ts'
-import { HOLD_PREFIX, SUBJECT_PREFIX } from '../../../security/acl/acl.ts'
+import {
+  HOLD_PREFIX,
+  Operation,
+  SUBJECT_PREFIX,
+  WILDCARD_PRINCIPAL,
+} from '../../../security/acl/acl.ts'
 import { aclKey, guardedPrefixOf, type Acl } from '../../../security/acl/acl.ts'
 import { DEAD_JOBS_PREFIX } from '../../queues/ports/queues.ts'
 import type { LinkOptions } from '../ports/links.ts'
@@ -66,16 +71,28 @@ function onTopics(acl: Acl): Acl | null {
 
 /** Whether an ACL may apply to a name that the link selects. */
 export function isSelected(options: LinkOptions, acl: Acl): boolean {
-  const { topics, groups, schemas } = options
+  const { topics, sharedTables, groups, schemas } = options
   if (acl.resourceType === ResourceType.TRANSACTIONAL_ID) return true
   if (schemas && isOn(SUBJECT_PREFIX, acl)) return true
   const main = onTopics(acl)
   if (main !== null && isSelected(options, main)) return true
   if (acl.resourceType !== ResourceType.TOPIC && acl.resourceType !== ResourceType.GROUP)
     return false
-  const patterns = acl.resourceType === ResourceType.TOPIC ? topics : groups
   const prefix = prefixOf(acl)
-  return prefix === null ? selects(patterns, acl.resourceName) : maySelect(patterns, prefix)
+  return (acl.resourceType === ResourceType.TOPIC ? [topics, sharedTables] : [groups]).some(
+    (patterns) =>
+      prefix === null ? selects(patterns, acl.resourceName) : maySelect(patterns, prefix),
+  )
+}
+
+/** Returns the test whether an ACL follows. No pattern names a push or an excluded mirror. */
+export function appliesTo(options: LinkOptions, mirrors: readonly string[]): (acl: Acl) => boolean {
+  const unnamed = mirrors.filter(
+    (name) => !name.startsWith(HOLD_PREFIX) && !selects(options.topics, name),
+  )
+  return (acl) =>
+    isSelected(options, acl) ||
+    (acl.resourceType === ResourceType.TOPIC && unnamed.some((name) => covers(acl, name)))
 }
 
 const wantedBy = ({ topics, groups }: LinkOptions, acl: Acl): string[] =>
@@ -167,6 +184,43 @@ export const savedAcls = (
     .filter((acl) => covers(acl, original) && !covers(acl, saved))
     .map((acl) => ({ ...acl, resourceName: saved, patternType: PatternType.LITERAL }))
 
+/**
+ * The ALLOWs among `ours` that give a right to a mirror or a group, which none of `theirs` gives.
+ * It compares only the present ACLs, so it needs no record of whose they are.
+ */
+export function surplusAcls(
+  { ours, theirs }: Readonly<Record<'ours' | 'theirs', readonly Acl[]>>,
+  { mirrors, groups }: Pick<AclTarget, 'mirrors' | 'groups'>,
+): Acl[] {
+  const isAllow = ({ permission }: Acl): boolean => permission === Permission.ALLOW
+  const names = new Map<number, ReadonlySet<string>>([
+    [ResourceType.TOPIC, new Set(mirrors)],
+    [ResourceType.GROUP, new Set(groups)],
+  ])
+  const rules = Map.groupBy(theirs.filter(isAllow), (acl) =>
+    [acl.resourceType, acl.principal, prefixOf(acl) === null ? acl.resourceName : ''].join(),
+  )
+  const isGiven = (acl: Acl, name: string): boolean =>
+    [acl.principal, WILDCARD_PRINCIPAL]
+      .flatMap((user) =>
+        [name, ''].flatMap((one) => rules.get([acl.resourceType, user, one].join()) ?? []),
+      )
+      .some(
+        (other) =>
+          covers(other, name) &&
+          [acl.host, WILDCARD].includes(other.host) &&
+          [acl.operation, Operation.ALL].includes(other.operation),
+      )
+  const common = new Set(theirs.map(aclKey))
+  return ours.filter((acl) => {
+    const all = names.get(acl.resourceType)
+    if (all === undefined || !isAllow(acl) || common.has(aclKey(acl))) return false
+    return (prefixOf(acl) === null ? [acl.resourceName] : [...all]).some(
+      (name) => all.has(name) && covers(acl, name) && !isGiven(acl, name),
+    )
+  })
+}
+
 /** Plans the copies of the source's ACLs. */
 export function planAcls(all: readonly Acl[], target: AclTarget): AclPlan {
   const { options, inheritance } = target
@@ -175,13 +229,7 @@ export function planAcls(all: readonly Acl[], target: AclTarget): AclPlan {
     new Set(inheritance?.sharedAcls),
     new Set(inheritance?.revoked),
   ]
-  // Shared tables and excluded mirrors have the source's records too.
-  const unnamed = target.mirrors.filter(
-    (name) => !guardedPrefixOf(ResourceType.TOPIC, name) && !selects(options.topics, name),
-  )
-  const applies = (acl: Acl): boolean =>
-    isSelected(options, acl) ||
-    (acl.resourceType === ResourceType.TOPIC && unnamed.some((name) => covers(acl, name)))
+  const applies = appliesTo(options, target.mirrors)
   const { selected = [], others = [] } = Object.groupBy(
     all.filter((acl) => !own.has(aclKey(acl))),
     (acl) => (applies(acl) ? 'selected' : 'others'),

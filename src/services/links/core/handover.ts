@@ -24,6 +24,8 @@ export interface SeenAcls {
   readonly seen: readonly Acl[]
   /** Those that stand here for a wider one of the source. */
   readonly narrowed: readonly Acl[]
+  /** Those wider ones. A Handover omits them. */
+  readonly wide?: readonly Acl[] | undefined
 }
 
 /** Settings of groups. */
@@ -104,16 +106,18 @@ export interface Heir {
   /** Its own records from the time when it was last a target. */
   readonly ownAcls: readonly Acl[]
   readonly narrowed: readonly Acl[]
+  readonly wide: SeenAcls['wide']
 }
 
 /**
- * Returns the inheritance of a reversed link, and the ACLs that follow its source from now on. A
- * cluster that was emptied or set back has granted and revoked nothing, so all its ACLs follow.
+ * Returns the inheritance of a reversed link, the ACLs that follow its source from now on, and the
+ * stand-ins that go on following. A cluster that was emptied or set back has granted and revoked
+ * nothing, so all its ACLs follow.
  */
 export function inherit(
   handover: Handover | null,
   heir: Heir,
-): { readonly inheritance: Inheritance; readonly following: readonly Acl[] } {
+): { readonly inheritance: Inheritance } & Record<'following' | 'standIns', readonly Acl[]> {
   const { seen = [], ownAcls = [], ownTopics = [], startMs = null } = handover ?? {}
   const { linkId, isFollowed } = heir
   const isAway = handover?.wasAway !== true
@@ -126,10 +130,13 @@ export function inherit(
   } = isFollowed === false
     ? { shared: heir.acls }
     : { ...handover, ...Object.groupBy(seen, (acl) => (has(acl) ? 'shared' : 'revoked')) }
-  const followed = new Set(seen.map(aclKey))
+  // The wide ACLs that have followed in an earlier drill follow again, or their stand-ins here
+  // would outlast them.
+  const standIns = !isAway || (heir.wide && handover) ? heir.narrowed : []
+  const followed = new Set([...seen, ...(heir.wide ?? [])].map(aclKey))
   const theirs = (isAway ? ownAcls : []).map(aclKey).filter((key) => !followed.has(key))
   const ours = new Set((isAway ? [] : heir.ownAcls).map(aclKey))
-  const withdrawn = (isAway ? [] : heir.narrowed).filter((acl) => !has(acl))
+  const withdrawn = standIns.filter((acl) => !has(acl))
   const inheritance = {
     linkId,
     isAway,
@@ -144,5 +151,6 @@ export function inherit(
     revoked: [...revoked, ...withdrawn].map(aclKey),
     narrowed,
   }
-  return { inheritance, following: shared.filter((acl) => !ours.has(aclKey(acl))) }
+  const following = shared.filter((acl) => !ours.has(aclKey(acl)))
+  return { inheritance, following, standIns }
 }

@@ -76,6 +76,14 @@ export function listed(names: readonly string[]): string {
 export const about = (text: string, names: readonly string[]): string[] =>
   names.length === 0 ? [] : [`${text}: ${listed(names)}`]
 
+/** The notes on differences that users may well intend. `doctor` warns of all other notes. */
+export const CHOSEN = {
+  wide: "These wide ACLs apply here only to the link's topics and groups",
+  surplus: "These ACLs give rights to the link's topics or groups that the source does not give",
+  leftOut: "These topics are the source's own, and follow only if the link names them in full",
+  inUse: 'These groups are in use here, and keep their own offsets',
+} as const
+
 /** Returns why a mirror has stopped, or null. */
 export const problemIn = (
   sight: Pick<Sight, 'problems' | 'reports'>,

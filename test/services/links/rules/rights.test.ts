@@ -7,6 +7,7 @@ import { DEFAULT_OPTIONS } from '../../../../src/services/links/core/requests.ts
 import { produce, remove } from '../actions.ts'
 import { act, brokerOf, caughtUp, end, link, regions, reverse } from '../regions.ts'
 import {
+  AUDITED,
   GUARDED,
   OPEN,
   aclOf,
@@ -18,8 +19,6 @@ import {
   mayRead,
   revoke,
 } from './support.ts'
-
-const AUDITED = { 'audit.log.enable': 'true' }
 
 test('The way home through an emptied former source keeps the ACLs', () =>
   regions(GUARDED, async (east, west) => {
@@ -235,7 +234,7 @@ test('A right to a topic that was made anew does not open the former one', () =>
   }))
 
 test("A wildcard does not open the target's audit log", () =>
-  regions({ ...GUARDED, settings: { ...GUARDED.settings, ...AUDITED } }, async (east, west) => {
+  regions(AUDITED, async (east, west) => {
     await east.client.createTopic('pay')
     await grant(east, 'analyst:*')
     await link(west, east, { acls: true, schemas: true })

@@ -14,6 +14,9 @@ export const GUARDED = {
   settings: { 'authorizer.class.name': 'StandardAuthorizer', 'super.users': 'User:ANONYMOUS' },
 }
 
+/** The audit log is a topic of each cluster's own. */
+export const AUDITED = { ...GUARDED, settings: { ...GUARDED.settings, 'audit.log.enable': 'true' } }
+
 /** The link's user is no super user here, and may use whatever has no ACL. */
 export const OPEN = {
   brokers: 1,

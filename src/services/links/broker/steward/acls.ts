@@ -29,11 +29,12 @@ import {
   opensByName,
   orphanAcls,
   planAcls,
+  surplusAcls,
   type AclTarget,
 } from '../../core/acls.ts'
 import { copiesOf, isSaved } from '../../core/plan.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { about } from '../../core/status.ts'
+import { CHOSEN, about } from '../../core/status.ts'
 import type { Moment } from '../../ports/source.ts'
 import { check, type SourceCluster } from '../source/cluster.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -76,6 +77,16 @@ function topicsOf(image: ClusterImage, link: Link): Pick<AclTarget, 'mirrors' | 
     linked.has(name) || isCoordinators(name) || isSaved(roleOf(image, id)) ? [] : name,
   )
   return { mirrors, ownTopics }
+}
+
+/** Returns the lookup of the names that ACLs have for a topic, its holds and its pushes. */
+export function resourcesIn(image: ClusterImage): (topic: string) => string[] {
+  const pushes = Map.groupBy(pushesOf(image), ({ topic }) => topic)
+  return (topic) => [
+    topic,
+    HOLD_PREFIX + topic,
+    ...(pushes.get(topic) ?? []).map(({ name }) => PUSH_PREFIX + name),
+  ]
 }
 
 /** The users to whom this cluster alone gives a right to its own topics, also by a role. */
@@ -122,12 +133,7 @@ export async function followAcls(
   const { mirrors, ownTopics } = topicsOf(image, link)
   const inheritance = notebook.of('inheritance', link)
   const groups = [...new Set(cut?.progress.map(({ group }) => group))]
-  const pushes = Map.groupBy(pushesOf(image), ({ topic }) => topic)
-  const resourcesOf = (topic: string): string[] => [
-    topic,
-    HOLD_PREFIX + topic,
-    ...(pushes.get(topic) ?? []).map(({ name }) => PUSH_PREFIX + name),
-  ]
+  const resourcesOf = resourcesIn(image)
   const closed = orphans.flatMap(resourcesOf)
   const target = {
     opensOrphan: (acl: Acl) => !isHere(acl) && allowedIn([acl], closed).length > 0,
@@ -147,13 +153,16 @@ export async function followAcls(
     (acl) => acl.permission === Permission.ALLOW && !present.has(aclKey(acl)) && isHere(acl),
   )
   // A reversal takes an ACL that was seen and is missing for revoked, so this comes last.
-  if (!deepEqual(before, { seen, narrowed, left }))
-    await notebook.write('seen', link.name, { seen, narrowed, left })
+  if (!deepEqual(before, { seen, narrowed, wide, left }))
+    await notebook.write('seen', link.name, { seen, narrowed, wide, left })
   if (inheritance !== null && revoked.length < inheritance.revoked.length)
     await notebook.write('inheritance', link.name, { ...inheritance, revoked: revoked.map(aclKey) })
   const withdrawn = (inheritance?.narrowed ?? []).filter((acl) => !present.has(aclKey(acl)))
+  const named = new Set([...left, ...narrowed].map(aclKey))
+  const ours = [...member.image().security.acls.values()].filter((acl) => !named.has(aclKey(acl)))
   return [
-    ...about("These wide ACLs apply here only to the link's topics and groups", namesOf(wide)),
+    ...about(CHOSEN.wide, namesOf(wide)),
+    ...about(CHOSEN.surplus, namesOf(surplusAcls({ ours, theirs: all }, target))),
     ...about(
       "These ACLs were revoked in the source, but stay as this cluster's own",
       namesOf(left),

@@ -21,7 +21,7 @@ import { copiesOf, mayBeLastCopy, type Linked } from '../../core/plan.ts'
 import { isHarmless } from '../../core/problems.ts'
 import { selects, selectsGroup } from '../../core/requests.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { about, statusOf, type Reports } from '../../core/status.ts'
+import { CHOSEN, about, statusOf, type Reports } from '../../core/status.ts'
 import type { Cutover, LinkStatus } from '../../ports/links.ts'
 import type { Position, Progress } from '../../ports/source.ts'
 import type { TailRequest } from '../copy/endings.ts'
@@ -31,8 +31,6 @@ import { commit, commitAll, later } from '../tasks.ts'
 import { truncationWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
 import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
-
-const IN_USE = 'These groups are in use here, and keep their own offsets'
 
 /** The topics of a link with their ends, and the description for the user. */
 export interface CutoverPlan {
@@ -188,7 +186,7 @@ function commonWarnings({ cut, keptGroups }: Tracker, { state, topics }: LinkSta
       "These topics have stopped, so they may lack a part of a transaction or of a group's output",
       stopped.map(({ name }) => name),
     ),
-    ...about(IN_USE, keptGroups),
+    ...about(CHOSEN.inUse, keptGroups),
     ...about(
       'The link sees these groups no more at the source, and has left their copied offsets; ' +
         'delete them here if they should start anew',
@@ -403,7 +401,7 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
     }
   })
   // Only this last write has tried the groups that stand still at the source.
-  const warnings = new Set(link.cutover?.warnings.concat(about(IN_USE, tracker.keptGroups)))
+  const warnings = new Set(link.cutover?.warnings.concat(about(CHOSEN.inUse, tracker.keptGroups)))
   const cutover = link.cutover && { ...link.cutover, warnings: [...warnings] }
   const state = link.state === 'finishing' ? 'promoted' : 'failed-over'
   const { name, revision } = link

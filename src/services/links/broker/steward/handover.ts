@@ -3,7 +3,7 @@ import { linksOf, ownGroupSettings, type Link } from '../../../../cluster/links/
 import { scopedConfigs, scopedNames } from '../../../../cluster/scopes.ts'
 import { revokedSubjects } from '../../../../cluster/security/revoked.ts'
 import { aclKey } from '../../../../security/acl/acl.ts'
-import { isSelected } from '../../core/acls.ts'
+import { appliesTo } from '../../core/acls.ts'
 import { ownOf } from '../../core/followed.ts'
 import { inherit, type Handover, type Inheritance } from '../../core/handover.ts'
 import { proofOf } from '../../core/lineage.ts'
@@ -12,7 +12,7 @@ import { hasEnded } from '../../core/status.ts'
 import type { Copies } from '../../ports/links.ts'
 import { hasMark } from '../marks.ts'
 import { unlessUnknown, type SourceCluster } from '../source/cluster.ts'
-import { noteFollowing } from './acls.ts'
+import { noteFollowing, resourcesIn } from './acls.ts'
 import type { StewardDeps } from './tracker.ts'
 
 /** Records what is this cluster's own. Call it while the link's topics are frozen. */
@@ -119,24 +119,34 @@ export async function inheritanceOf(
   const handover = await askHandover(source, link.name)
   const isFollowed = handover?.mark && (await hasMark(deps, handover.mark))
   const acls = link.options.acls ? [...member.image().security.acls.values()] : []
-  const { inheritance, following: shared } = inherit(handover, {
+  const { narrowed = [], wide } = (link.options.acls && notebook.read('seen', link.name)) || {}
+  const {
+    inheritance,
+    following: shared,
+    standIns,
+  } = inherit(handover, {
     linkId: link.id,
     isFollowed,
     acls,
     ownAcls: notebook.read('ownership', link.name)?.ownAcls ?? [],
-    narrowed: notebook.read('seen', link.name)?.narrowed ?? [],
+    narrowed,
+    wide,
   })
   const last = notebook.read('inheritance', link.name)
   const hasComeHome = last
     ? last.isAway && last.linkId === notebook.read('ownership', link.name)?.linkId
     : handover !== null
-  // The copies of an earlier drill have since been this cluster's own.
+  // The other copies of an earlier drill have since been this cluster's own.
   if (inheritance.isAway && hasComeHome) {
-    await notebook.write('acls', link.name, [])
-    await notebook.write('seen', link.name, { seen: [], narrowed: [] })
+    const keys = new Set(standIns.map(aclKey))
+    const copies = (notebook.read('acls', link.name) ?? []).filter((acl) => keys.has(aclKey(acl)))
+    await notebook.write('acls', link.name, copies)
+    await notebook.write('seen', link.name, { seen: [], narrowed: standIns, wide })
     await notebook.write('groups', link.name, (isFollowed && handover?.groups) || [])
   }
-  const following = shared.filter((acl) => isSelected(link.options, acl))
+  const image = member.image()
+  const mirrors = copiesOf(image, link.name).map(({ topic }) => topic.name)
+  const following = shared.filter(appliesTo(link.options, mirrors.flatMap(resourcesIn(image))))
   if (following.length > 0) await noteFollowing(deps, link, following)
   await notebook.write('inheritance', link.name, inheritance)
   return inheritance

@@ -7,7 +7,7 @@ import { nextWitnesses, proofProperty, stranding, withFormerWriter } from '../..
 import type { StoredProof } from '../../core/lineage.ts'
 import { asIn, isReserved, isSelected, withoutOwn, type SourceTopic } from '../../core/plan.ts'
 import { linkProblem } from '../../core/problems.ts'
-import { about } from '../../core/status.ts'
+import { CHOSEN, about } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { SourceCluster } from '../source/cluster.ts'
 import type { Listing, Survey } from '../source/survey.ts'
@@ -16,8 +16,6 @@ import { inheritanceOf } from './handover.ts'
 import type { StewardDeps } from './tracker.ts'
 
 type Named = Pick<SourceTopic, 'name' | 'id'>
-
-const LEFT_OUT = "These topics are the source's own, and follow only if the link names them in full"
 
 /** The lists of one revision of a link. */
 export class Lister {
@@ -46,7 +44,7 @@ export class Lister {
     this.#inheritance ??= await inheritanceOf(this.#deps, this.#source, this.#link)
     const { kept, leftOut } = this.withoutOwn(listing.topics)
     const reserved = kept.flatMap(({ name }) => (isReserved(options, name) ? name : []))
-    this.notes = about(LEFT_OUT, [...leftOut, ...reserved])
+    this.notes = about(CHOSEN.leftOut, [...leftOut, ...reserved])
     const { clusterId } = this.#deps.member.image()
     const moved = kept.filter(
       ({ name, role }) =>

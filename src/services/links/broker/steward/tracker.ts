@@ -10,7 +10,7 @@ import { SCHEMAS_TOPIC, isDeadJobsTopic } from '../../../../cluster/topic-name.t
 import { HOLD_MS, PendingMoments, lacking, withUnseen } from '../../core/cuts.ts'
 import type { Report, ReportsOf } from '../../core/cuts.ts'
 import { asIn, copiesOf, isSelected, type Linked } from '../../core/plan.ts'
-import { about, listed, problemIn, type Reports } from '../../core/status.ts'
+import { CHOSEN, about, listed, problemIn, type Reports } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { Moment, Position, Progress } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
@@ -324,9 +324,7 @@ export class Tracker {
       ...(behind.length > 0
         ? [`Groups and the cut wait for ${listed(behind)}`, ...this.#troubles]
         : []),
-      ...(this.keptGroups.length > 0
-        ? [`These groups are in use here, and keep their own offsets: ${listed(this.keptGroups)}`]
-        : []),
+      ...about(CHOSEN.inUse, this.keptGroups),
     ]
   }
 }

@@ -332,18 +332,18 @@ export class Watcher {
   }
 
   /** Each change of access brings a new mark. A promotion must not end before the last one. */
-  async #followAccess({ mark, topics }: Listing, hasNewTopics: boolean): Promise<void> {
+  async #followAccess({ mark }: Listing, hasNewTopics: boolean): Promise<void> {
     const { state, options } = this.#link
     const atMs = this.#deps.ports.clock.monotonicMs()
     const isUrgent = state === 'promoting' || hasNewTopics || !deepEqual(mark, this.#acls.mark)
     if (atMs - this.#acls.atMs < ACLS_MS && !isUrgent) return
     const isRepeated = this.#acls.failure !== null
     const copies = options.acls && state !== 'paused'
-    const failure = await this.#compareAccess(copies, topics).then(() => null, expected)
+    const failure = await this.#compareAccess(copies).then(() => null, expected)
     this.#acls = { atMs, mark, failure: copies ? failure : null, isRepeated }
   }
 
-  async #compareAccess(copies: boolean, topics: readonly SourceTopic[]): Promise<void> {
+  async #compareAccess(copies: boolean): Promise<void> {
     const [deps, link, source] = [this.#deps, this.#link, this.#source]
     const { cut, omitted } = this.#tracker
     const request = { action: 'refusals', clusterId: deps.member.image().clusterId } as const
@@ -356,6 +356,8 @@ export class Watcher {
       if (!copies) return
       const all = await readAcls(source)
       if (refusals) await followRevocations(deps, link, refusals, all)
+      // An older list could show a topic whose successor these ACLs are meant for.
+      const { topics } = await this.#lister.list()
       omitted.acls = await followAcls(deps, link, {
         all,
         topicIds: new Set(topics.map(({ id }) => id)),
