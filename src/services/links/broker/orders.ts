@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { updateProperty } from '../../../broker/tier/membership.ts'
+import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import { deepEqual } from '../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
@@ -66,6 +67,8 @@ export interface OrderDeps extends LinkDeps {
 /** A request with the check of its author's right to let a link copy ACLs. */
 export interface Order extends LinkRequest {
   readonly demandAcls?: () => void
+  /** Decides nothing once the author's login has ended. */
+  readonly controller?: ControllerApi
 }
 
 /** Returns the stored credentials. A secret goes only to the addresses in `known`. */
@@ -185,7 +188,12 @@ export class Orders {
         throw refused(`Cannot ${action} the link ${name}: it is ${link.state}; ${adviceFor(link)}`)
     }
     const store = async (change: Partial<LinkChange>): Promise<null> => {
-      if (!dryRun) await commitAll(this.#deps, { name, revision: link.revision, ...change })
+      if (!dryRun)
+        await commitAll(
+          this.#deps,
+          { name, revision: link.revision, ...change },
+          request.controller,
+        )
       return null
     }
     switch (action) {
@@ -333,13 +341,8 @@ export class Orders {
     const frozen = freezing(this.#deps, name, plan.rejoins)
     // The mirrors of a deleted link may come from another history of this source.
     const topics = [...frozen, ...stranding(this.#image, name, link.source.clusterId)]
-    await commitAll(this.#deps, {
-      name,
-      revision: former?.revision ?? 0,
-      link,
-      secret: JSON.stringify(credentials),
-      topics,
-    })
+    const [revision, secret] = [former?.revision ?? 0, JSON.stringify(credentials)]
+    await commitAll(this.#deps, { name, revision, link, secret, topics }, request.controller)
     return null
   }
 
@@ -407,7 +410,7 @@ export class Orders {
 
   /** Sends a reversal to the former source, with this link's access to it. */
   async #passOn(
-    { here = [], demandAcls, ...request }: Order,
+    { here = [], demandAcls, controller: _, ...request }: Order,
     link: Link,
   ): Promise<LinkStatus | null> {
     if (link.source.kind === 'kafka')

@@ -128,7 +128,8 @@ export class LinkService implements Service {
       return moving
     }
     const { options, here, acceptLoss, acceptSource, credentials, dryRun } = request
-    const order = { ...request, demandAcls: () => demand(actor, Operation.ALTER) }
+    const controller = this.#deps.member.controllerFor(access.identity)
+    const order = { ...request, controller, demandAcls: () => demand(actor, Operation.ALTER) }
     if (dryRun === true) return this.#orders.run(order)
     const hasCredentials = credentials !== undefined
     const content = { action, options, here, acceptLoss, acceptSource, hasCredentials }

@@ -5,6 +5,7 @@
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { FormatError, KafkaError, OperatingError } from '../../../base/errors.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
+import type { ControllerApi } from '../../../cluster/controller-api.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import type { LinkChange } from '../../../cluster/links/decide.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'
@@ -33,13 +34,23 @@ export const orNull = <T>(work: Promise<T>): Promise<T | null> =>
 export const later = (text: string): OperatingError => new OperatingError('retry', text)
 
 /** Commits a change, and waits until this broker's image has it. */
-export async function commit(deps: LinkDeps, change: LinkChange): Promise<readonly Outcome[]> {
-  return deps.member.controller.alterLink(change).finally(() => deps.log.fresh.catchUp())
+export async function commit(
+  deps: LinkDeps,
+  change: LinkChange,
+  controller: ControllerApi = deps.member.controller,
+): Promise<readonly Outcome[]> {
+  return controller.alterLink(change).finally(() => deps.log.fresh.catchUp())
 }
 
 /** Like `commit`, but throws if a topic is refused. */
-export async function commitAll(deps: LinkDeps, change: LinkChange): Promise<void> {
-  const failure = (await commit(deps, change)).find(({ code }) => code !== ErrorCode.NONE)
+export async function commitAll(
+  deps: LinkDeps,
+  change: LinkChange,
+  controller?: ControllerApi,
+): Promise<void> {
+  const failure = (await commit(deps, change, controller)).find(
+    ({ code }) => code !== ErrorCode.NONE,
+  )
   if (failure !== undefined) throw new KafkaError(failure.code, failure.message ?? '')
 }
 

@@ -2,8 +2,9 @@
 import { expect, test } from 'vitest'
 import { revokedSubjects } from '../../../../src/cluster/security/revoked.ts'
 import { Operation, ResourceType } from '../../../../src/security/acl/acl.ts'
+import { anonymousIdentity } from '../../../../src/security/identity.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
-import { act, brokerOf, caughtUp, end, link, regions, sever } from '../regions.ts'
+import { act, addressesOf, brokerOf, caughtUp, end, link, regions, sever } from '../regions.ts'
 import { GUARDED, aclOf, aclsOf, goHome, grant, imageOf, revoke } from './support.ts'
 
 const controllerOf = (cluster: SimCluster) => brokerOf(cluster).member.controller
@@ -107,4 +108,37 @@ test('Links in both directions do not undo a change of access', () =>
     await east.sleep(6000)
     await act(west, 'resume').then(() => west.sleep(6000))
     for (const one of [east, west]) expect([aclsOf(one), revokedIn(one)]).toEqual([[], ''])
+  }))
+
+/** Sends a request of `ann` to the last broker, and returns its error. */
+function asAnn(cluster: SimCluster, request: object): Promise<string> {
+  const { links, security } = cluster.machine(cluster.machines.length).broker
+  const from = anonymousIdentity({ host: '', listener: 'HTTP' })
+  const access = security.guard.access(
+    { ...from, principal: 'User:ann', mechanism: 'jwt' },
+    'Links',
+  )
+  return links.with((one) => one.run({ name: 'dr', ...request }, access)).then(() => '', String)
+}
+
+test('A user who is revoked while her link tries its source creates no link', () =>
+  regions({ brokers: 1 }, async (east, west) => {
+    east.network.latencyMs = [100, 100]
+    const late = asAnn(west, { action: 'create', options: { from: addressesOf(east) } })
+    await west.sleep(300)
+    await change(west, 'revoke', 'ann')
+    expect(await late).toContain('Log in again')
+  }))
+
+test('A revoked user reverses no link through a cut-off broker', () =>
+  regions({ brokers: 3 }, async (east, west) => {
+    await east.client.createTopic('pay')
+    await link(west, east).then(() => end(west, 'promote'))
+    west.isolate([3])
+    await west.sleep(5000)
+    await change(west, 'revoke', 'ann')
+    const late = asAnn(west, { action: 'reverse', here: addressesOf(west) })
+    await west.sleep(100)
+    west.heal()
+    expect(await late).toContain('Log in again')
   }))
