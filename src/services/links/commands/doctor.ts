@@ -1,7 +1,7 @@
 // The check of links in `stratalog doctor`.
 import { durationText, namesText, verdictsOf, type Finding } from '../../../cli/doctor/finding.ts'
 import { isHarmless } from '../core/problems.ts'
-import { isLive } from '../core/status.ts'
+import { CHOSEN, isLive } from '../core/status.ts'
 import type { LinkStatus, Problem } from '../ports/links.ts'
 
 /** The alert has the same limit. */
@@ -13,7 +13,7 @@ const failure = (subject: string, { cause, remedy }: Problem): Finding =>
   fail(`${subject}: ${cause}`, `${remedy.replace(/^./, (first) => first.toUpperCase())}.`)
 
 function judgeLink(link: LinkStatus): Finding {
-  const { name, state, lagSeconds, cutAgeSeconds } = link
+  const { name, state, lagSeconds, cutAgeSeconds, notes } = link
   const subject = `The link ${name}`
   const look = `See 'stratalog link status ${name}'.`
   const stopped = link.topics.filter(({ problem }) => problem !== null && !isHarmless(problem))
@@ -31,7 +31,10 @@ function judgeLink(link: LinkStatus): Finding {
     return warn(`${subject} has not caught up`, look)
   const seconds = Math.max(lagSeconds, cutAgeSeconds)
   const text = `${subject} is ${durationText(seconds * 1000)} behind`
-  return seconds > BEHIND_SECONDS ? warn(text, look) : ok(text)
+  if (seconds > BEHIND_SECONDS) return warn(text, look)
+  const note = notes.find((one) => !Object.values(CHOSEN).some((start) => one.startsWith(start)))
+  if (note !== undefined) return warn(`${subject} has a note: ${note}`, look)
+  return ok(notes.length === 0 ? text : `${text}, and its status has ${notes.length} note(s)`)
 }
 
 /** Returns one finding for each link, or one for the failure to list them. */

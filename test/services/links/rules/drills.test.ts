@@ -2,6 +2,7 @@
 // A user may then read more in the target than in the source only if the link names her.
 import { expect, test } from 'vitest'
 import { AUDIT_TOPIC } from '../../../../src/security/audit/audit-event.ts'
+import { judgeLinks } from '../../../../src/services/links/commands/doctor.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { ask } from '../../../simulator/push/support.ts'
 import { remove } from '../actions.ts'
@@ -101,6 +102,22 @@ test("The revocation of a shared table's ACL follows a reversal", () =>
     await reverse(east, west)
     await west.sleep(10_000)
     expect(aclsOf(east)).toEqual(['a:table'])
+  }))
+
+test('doctor warns of a revocation that has not followed, and not of a wildcard', () =>
+  regions(AUDITED, async (east, west) => {
+    const verdict = async (): Promise<string> => {
+      await west.sleep(6000)
+      const findings = judgeLinks([await act(west, 'status')])
+      return findings.map((one) => `${one.verdict} ${one.text}`).join()
+    }
+    await east.client.createTopic('pay')
+    await grant(east, 'a:*', 'both:pay')
+    await grant(west, 'own:pay', 'both:pay')
+    await link(west, east, { acls: true })
+    expect(await verdict()).toMatch(/^ok .* has 2 note/)
+    await revoke(east, 'both:pay')
+    expect(await verdict()).toMatch(/^warn .*revoked in the source.*User:both on pay$/)
   }))
 
 const USERS = ['a', 'b']
