@@ -5,8 +5,10 @@ import { testedIn, type TestedMutant } from './archive.ts'
 const promotion = testedIn('services/links/rules/promotion')
 const revocation = testedIn('services/links/rules/revocation')
 const rights = testedIn('services/links/rules/rights')
+const drills = testedIn('services/links/rules/drills')
 const told = testedIn('services/links/rules/told')
 const STEWARD = 'services/links/broker/steward'
+const ACLS = 'services/links/core/acls'
 const REVOCATIONS = 'services/links/broker/revocations'
 
 /** The mutants by name. */
@@ -44,6 +46,50 @@ export const LINK_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     `${STEWARD}/acls`,
     'topicIds.has(role.sourceId)',
     'true',
+  ),
+  'wildcard-opens-audit-log': rights(
+    "A wildcard does not open the target's audit log",
+    `${STEWARD}/acls`,
+    ' && isHiddenTopic(name)',
+    '',
+  ),
+  'narrowing-drops-subjects': rights(
+    "A wildcard does not open the target's audit log",
+    ACLS,
+    'options.schemas && !isGroup',
+  ),
+  'prefix-opens-orphan': rights(
+    'A right to a topic that was made anew',
+    ACLS,
+    'opensOrphan?.(acl) === true',
+  ),
+  'stand-in-opens-orphan': rights(
+    'A right to a topic that was made anew',
+    ACLS,
+    'target.opensOrphan?.(acl) !== true',
+    'true',
+  ),
+  'stand-in-outlasts-wildcard': drills(
+    'A wildcard of the first drill is revoked in the second',
+    'services/links/core/handover',
+    '(heir.wide && handover)',
+  ),
+  'link-hides-surplus': drills(
+    'A link names the copies that a deleted link has left',
+    ACLS,
+    '!isGiven(acl, name)',
+  ),
+  'link-outlasts-its-author': revocation(
+    'A user who is revoked while her link tries its source',
+    'services/links/broker/service',
+    'controllerFor(access.identity)',
+    'controller',
+  ),
+  'reversal-outlasts-its-author': revocation(
+    'A revoked user reverses no link',
+    'services/links/broker/service',
+    'catchUpAs(access, this.#deps)',
+    'Promise.resolve()',
   ),
   'new-steward-forgets-warnings': told(
     'A new steward knows what is missing',
