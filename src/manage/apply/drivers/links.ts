@@ -2,6 +2,7 @@
 // the moment, so files never undo them: a link that no longer copies counts as matching.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'
+import { lastCopies } from '../../../services/links/core/problems.ts'
 import { DEFAULT_OPTIONS, selects } from '../../../services/links/core/requests.ts'
 import type { Copies, LinkStatus } from '../../../services/links/ports/links.ts'
 import { linksRequest, linksResponse } from '../../../wire/links.ts'
@@ -81,18 +82,34 @@ async function order(run: Run, changes: readonly Change[], dryRun: boolean): Pro
   }
 }
 
+async function list(client: Client): Promise<LinkStatus[]> {
+  const broker = await client.node(client.brokers[0]?.nodeId ?? -1)
+  if (!broker.serves(LINKS)) return []
+  const response = await broker.call(LINKS, { body: encodeValues([{ action: 'list', name: '' }]) })
+  check(response.errorCode, 'Cannot list links', response.errorMessage)
+  return decodeValues(response.body)[0] as LinkStatus[]
+}
+
+/** Deletions also reach the mirrors that have outlived their source, which are the last copies. */
+async function checkDeletions(run: Run, change: Change): Promise<void> {
+  const { name, item, state, edits } = change
+  if (state === undefined || item === undefined) return
+  if (edits.some(({ field, to }) => field === 'deletions' && to))
+    refuseLoss(run, change, 'deletions', "following the source's earlier deletions")
+  else if (edits.some(({ field }) => field === 'topics')) {
+    const status = (await list(run.client)).find((link) => link.name === name)
+    const doomed = status && lastCopies(status, { ...DEFAULT_OPTIONS, ...linkOptions(item.fields) })
+    if (doomed?.length)
+      refuseLoss(run, change, 'topics', `selecting the last copies of ${doomed.join(', ')}`)
+  }
+}
+
 /** Links. Their deletion ends the copy, so it needs consent. */
 export const links: Driver = {
   holdsData: true,
   renewsId: isCreation,
   async read({ client }, wanted) {
-    const broker = await client.node(client.brokers[0]?.nodeId ?? -1)
-    if (!broker.serves(LINKS)) return []
-    const response = await broker.call(LINKS, {
-      body: encodeValues([{ action: 'list', name: '' }]),
-    })
-    check(response.errorCode, 'Cannot list links', response.errorMessage)
-    return (decodeValues(response.body)[0] as LinkStatus[]).flatMap((link) => {
+    return (await list(client)).flatMap((link) => {
       const { name, state, options } = link
       const found = {
         type: 'link',
@@ -107,11 +124,7 @@ export const links: Driver = {
     })
   },
   async check(run, changes) {
-    // It also deletes the mirrors that have outlived their source, which are the last copies.
-    for (const change of changes) {
-      if (change.state && change.edits.some(({ field, to }) => field === 'deletions' && to))
-        refuseLoss(run, change, 'deletions', "following the source's earlier deletions")
-    }
+    for (const change of changes) await checkDeletions(run, change)
     const broker = await run.client.node(run.client.brokers[0]?.nodeId ?? -1)
     if (broker.serves(LINKS)) await order(run, changes, true)
     else for (const change of changes) run.fail(change, 'these brokers have no links; upgrade them')

@@ -6,8 +6,8 @@ import { withClient, withListing, type ListingFlags } from '../../../cli/command
 import { confirm, type Io } from '../../../cli/io.ts'
 import { printRows } from '../../../cli/output.ts'
 import { addressText } from '../../../ports/network.ts'
-import { selects } from '../core/requests.ts'
-import { listed } from '../core/status.ts'
+import { lastCopies } from '../core/problems.ts'
+import { hasEnded, listed } from '../core/status.ts'
 import type { LinkRequest } from '../ports/links.ts'
 import { cutOver, type CutoverFlags } from './cutover.ts'
 import { commaList, definitionOf, withDefinition, withSource } from './flags.ts'
@@ -16,6 +16,10 @@ import { NEVER_FOLLOWS, linkRow, printJson, printLink, printParagraph } from './
 import { requestLink, requestLinks } from './requests.ts'
 
 type Flags = CutoverFlags & DefinitionFlags
+
+const FORGOTTEN =
+  'note: A reversal now copies no new topics, ACLs or deletions, unless you have reversed the ' +
+  'link already'
 
 const named = (verb: string, description: string): Command =>
   withListing(new Command(verb)).description(description).argument('<name>')
@@ -80,15 +84,17 @@ function createCommand(io: Io): Command {
 }
 
 /** The link would also follow the source's earlier deletions. */
-async function confirmDeletions(io: Io, flags: Flags, name: string): Promise<void> {
-  const { options, topics } = await withClient(flags, io, (client) =>
+async function confirmDeletions(
+  io: Io,
+  flags: Flags,
+  { name, options }: LinkRequest,
+): Promise<void> {
+  if (flags.yes || (options?.deletions !== true && options?.topics === undefined)) return
+  const status = await withClient(flags, io, (client) =>
     requestLink(client, { action: 'status', name }),
   )
-  const patterns = flags.topics ?? options.topics
-  const doomed = topics.flatMap(({ name: topic, problem }) =>
-    problem?.kind === 'deleted' && selects(patterns, topic) ? topic : [],
-  )
-  if (!options.deletions && doomed.length > 0)
+  const doomed = lastCopies(status, options)
+  if (doomed.length > 0)
     await confirm(io, `The link would delete the last copies of ${listed(doomed)}`)
 }
 
@@ -97,13 +103,14 @@ function alterCommand(io: Io): Command {
     .option('--no-acls', 'stop copying ACLs')
     .option('--no-schemas', 'stop copying schemas')
     .option('--no-deletions', 'keep the mirrors of deleted topics')
-    .option('--yes', 'with --deletions: delete the mirrors of deleted topics without asking')
+    .option('--yes', 'delete the mirrors of deleted topics without asking')
     .action(async (name: string, flags: Flags) => {
       const change = await definitionOf(flags)
       if (Object.keys({ ...change.options }).length === 0 && change.credentials === undefined)
         throw new UsageError('Name something to change, such as --topics or --bandwidth')
-      if (flags.deletions === true && !flags.yes) await confirmDeletions(io, flags, name)
-      await send(io, flags, { action: 'alter', name, ...change })
+      const request = { action: 'alter', name, ...change } as const
+      await confirmDeletions(io, flags, request)
+      await send(io, flags, request)
     })
 }
 
@@ -136,12 +143,14 @@ function deleteCommand(io: Io): Command {
     .option('--yes', 'on a former source: make its topics writable without asking')
     .action(async (name: string, flags: Flags) => {
       const [left] = await withClient(flags, io, async (client) => {
-        const { state, topics } = await requestLink(client, { action: 'status', name })
+        const { state, topics, source } = await requestLink(client, { action: 'status', name })
         if (state === 'handed-over' && !flags.yes) {
           const names = listed(topics.map((topic) => topic.name))
           await confirm(io, `Both clusters would take writes to ${names}`)
         }
-        return requestLinks(client, { action: 'delete', name })
+        const rest = await requestLinks(client, { action: 'delete', name })
+        if (hasEnded(state) && source.kind === 'stratalog') await io.err.write(`${FORGOTTEN}\n`)
+        return rest
       })
       if (flags.json) return printJson(io, left ?? null)
       await io.out.write(`deleted the link ${name}\n`)

@@ -85,7 +85,9 @@ export interface Inheritance {
 /** The warning of a reversal without a Handover. */
 export const UNINFORMED =
   'The new source has deleted its link, or runs an older version. Topics that it has deleted and ' +
-  'ACLs that it has revoked since it took over stay here, and would return on the way home'
+  'ACLs that it has revoked since it took over stay here, and would return on the way home. ' +
+  "A deleted link's flags are lost too: until 'stratalog link alter', this link and its " +
+  'reversals copy all groups, but no new topics, ACLs or deletions'
 
 /** A cluster that the other has not followed may have other records at the shared offsets. */
 export const partingFor = (parting: Parting, isFollowed: boolean | undefined): Parting =>

@@ -15,7 +15,7 @@ import { SCHEMAS_TOPIC, isDeadJobsTopic, isInternalTopic } from '../../../cluste
 import type { TopicHold } from '../../holds/ports/holds.ts'
 import type { LinkOptions, Problem } from '../ports/links.ts'
 import { following, type Values } from './followed.ts'
-import { problemOf, type ProblemKind } from './problems.ts'
+import { EXCLUDED_ORPHAN, problemOf, type ProblemKind } from './problems.ts'
 import { selects } from './requests.ts'
 
 /** A topic of the source. */
@@ -191,10 +191,12 @@ export function planTopics(
     if (obstacle !== null) stop(source.name, obstacle)
   }
   const names = new Set(selected.map(({ name }) => name))
+  const listed = new Set(sources.map(({ name }) => name))
   for (const linked of copiesOf(image, link.name)) {
     const { name } = linked.topic
     if (!isSelected(link.options, name, linked.role.followed)) {
-      stop(name, ['excluded', "The link's patterns no longer select the topic"])
+      const cause = "The link's patterns no longer select the topic"
+      stop(name, ['excluded', listed.has(name) ? cause : EXCLUDED_ORPHAN])
     } else if (!names.has(name) && !dropped.includes(name)) plan.orphans.push(linked)
   }
   for (const name of link.options.topics) {

@@ -1,5 +1,6 @@
 // The reasons why a topic or a link stops, each with its remedy.
-import type { Problem } from '../ports/links.ts'
+import type { LinkOptions, LinkStatus, Problem } from '../ports/links.ts'
+import { selects } from './requests.ts'
 
 /** A topic of a link. */
 export interface Subject {
@@ -57,6 +58,23 @@ export const problemOf = (kind: ProblemKind, of: Subject, cause: string): Proble
   cause,
   remedy: REMEDIES[kind](of),
 })
+
+/** The cause of an excluded mirror whose topic the source lacks. */
+export const EXCLUDED_ORPHAN =
+  "The link's patterns no longer select the topic, and the source lacks it"
+
+/** The mirrors of deleted topics that a link keeps now, and would delete with other options. */
+export function lastCopies(
+  { options, topics }: LinkStatus,
+  change?: Partial<LinkOptions>,
+): string[] {
+  const deletes = (one: LinkOptions, name: string): boolean =>
+    one.deletions && selects(one.topics, name)
+  return topics.flatMap(({ name, problem }) => {
+    const isLast = problem?.kind === 'deleted' || problem?.cause === EXCLUDED_ORPHAN
+    return isLast && !deletes(options, name) && deletes({ ...options, ...change }, name) ? name : []
+  })
+}
 
 /** Whether a stopped topic is meant to stay as it is, so that a promotion loses nothing by it. */
 export const isHarmless = ({ kind }: Problem): boolean =>

@@ -30,7 +30,10 @@ const ORDER = object<LinkOrder>({
   action: choice('create', 'alter', 'pause', 'resume', 'promote', 'failover', 'reverse'),
   options: { ...OPTIONS, ...OPTIONAL },
   credentials: about('No response contains them. TLS takes PEM', { ...CREDENTIALS, ...OPTIONAL }),
-  acceptLoss: about('For resume: skip the records that the source has deleted', FLAG),
+  acceptLoss: about(
+    'For resume: skip the records that the source has deleted. For alter: delete last copies',
+    FLAG,
+  ),
   acceptSource: about('For resume: follow a source that was emptied or restored', FLAG),
   dryRun: FLAG,
   here: about('For reverse on the new source: the addresses of this cluster', TEXTS),

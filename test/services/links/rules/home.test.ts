@@ -149,5 +149,7 @@ test.for([
     const plan = await act(east, 'reverse', { options: { from: addressesOf(west) }, dryRun: true })
     for (const { cutover } of [plan, await reverse(east, west)])
       expect(cutover?.warnings).toEqual([expect.stringContaining('has deleted its link')])
+    const { cutover } = await end(east, 'promote')
+    expect(cutover?.warnings).toEqual([expect.stringContaining('no new topics')])
   }),
 )

@@ -131,6 +131,16 @@ test('link alter --deletions asks before it deletes a last copy', async () => {
   const { code, err } = await west.run('link alter dr --deletions')
   expect([code === 0, err]).toEqual([false, expect.stringMatching(/orders.*add --yes/)])
   await west.ok('link alter dr --deletions --topics !orders')
+  await expect.poll(() => west.ok('link status dr'), PATIENT).toContain('no longer select')
+  expect((await west.run('link alter dr --topics *')).err).toMatch(/orders.*add --yes/)
+  const input = [(await west.ok('export --only link')).replace(/!orders/, 'orders')]
+  expect((await west.run('apply - --yes', { input })).err).toContain('last copies of orders')
   await west.ok('link alter dr --no-deletions --topics *')
   await west.ok('link alter dr --deletions --yes')
+})
+
+test('link delete tells what a reversal lacks without the link', async () => {
+  const [, west] = await linked()
+  await west.ok('link promote dr --yes')
+  expect((await west.run('link delete dr')).err).toContain('no new topics')
 })

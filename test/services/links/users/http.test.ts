@@ -27,6 +27,20 @@ test('The admin routes refuse bad input, promote a link and delete it', async ()
   expect(await send('GET', 'links')).toContain('"links":[]')
 })
 
+test('The admin route deletes a last copy only with acceptLoss', async () => {
+  const [east, west] = await linked()
+  const alter = async (more: object): Promise<string> => {
+    const body = JSON.stringify({ action: 'alter', options: { deletions: true }, ...more })
+    const headers = { 'content-type': 'application/json' }
+    const response = await fetch(`${west.url}/v1/admin/links/dr`, { method: 'POST', body, headers })
+    return `${response.status} ${await response.text()}`
+  }
+  await east.ok('topic delete orders')
+  await expect.poll(() => west.ok('link status dr'), PATIENT).toContain('has deleted')
+  expect(await alter({})).toMatch(/^400.*last copies of orders.*acceptLoss/)
+  expect(await alter({ acceptLoss: true })).toMatch(/^200.*"deletions":true/)
+})
+
 test('Reads go on in the second region, wait for its lag, and return', async () => {
   const [east, west] = await linked()
   const sent: string[] = []

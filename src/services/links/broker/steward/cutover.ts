@@ -17,6 +17,7 @@ import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import { repeatsOf } from '../../../push/broker/repeats.ts'
 import type { Report } from '../../core/cuts.ts'
 import { defaultChanges, followedStart, ownOf } from '../../core/followed.ts'
+import { UNINFORMED } from '../../core/handover.ts'
 import { copiesOf, mayBeLastCopy, type Linked } from '../../core/plan.ts'
 import { isHarmless } from '../../core/problems.ts'
 import { selects, selectsGroup } from '../../core/requests.ts'
@@ -131,6 +132,7 @@ export async function planCutover(
       shorter.map(({ topic }) => topic.name),
     ),
     ...commonWarnings(tracker, status),
+    ...(deps.notebook.of('inheritance', link)?.isUninformed === true ? [UNINFORMED] : []),
     ...truncationWarnings(deps, truncations),
     ...about(
       'The source lacks offsets that these groups had here before the reversal, ' +
