@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import {
+  COPIED_RETENTION_MS,
   checkDelete,
   checkOffsetDelete,
   GroupOffsets,
@@ -89,6 +90,16 @@ describe('GroupOffsets', () => {
     offsets.set('orders', 0, committed(5, 0, 100 * HOUR))
     expect(offsets.expired(owner('Empty'), 99 * HOUR, HOUR)).toEqual([])
     expect(offsets.expired(owner('Empty'), 100 * HOUR, HOUR)).toHaveLength(1)
+  })
+
+  test("expired() keeps a link's copy at least as long as the group's own commit", () => {
+    const offsets = new GroupOffsets()
+    offsets.set('orders', 0, committed(5, 0, COPIED_RETENTION_MS))
+    const restarting = owner('Empty', { stateTimestampMs: 1000 * HOUR })
+    expect(offsets.expired(owner('Empty'), 700 * HOUR, HOUR)).toEqual([])
+    expect(offsets.expired(owner('Empty'), 1000 * HOUR, 2000 * HOUR)).toEqual([])
+    expect(offsets.expired(restarting, 1000 * HOUR, HOUR)).toEqual([])
+    expect(offsets.expired(restarting, 1001 * HOUR, HOUR)).toHaveLength(1)
   })
 })
 

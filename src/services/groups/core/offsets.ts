@@ -5,6 +5,9 @@ import { ErrorCode } from '../../../base/error-codes.ts'
 import type { KeyValue } from '../../../coordinator/batches.ts'
 import { CONSUMER_PROTOCOL_TYPE } from './classic/subscription.ts'
 
+/** The retention of a link's commits: thirty days, with an odd end that no client asks for. */
+export const COPIED_RETENTION_MS: number = 30 * 86_400_000 + 7
+
 /** A position that a group committed. */
 export interface CommittedOffset {
   readonly offset: number
@@ -137,6 +140,8 @@ function isExpired(
 ): boolean {
   const fromMs = retentionStartMs(group, committed)
   if (fromMs === null) return false
-  if (committed.expireMs >= 0) return nowMs >= committed.expireMs
-  return nowMs - fromMs >= retentionMs
+  const { commitMs, expireMs } = committed
+  // After a failover, a copied offset must last as long as one that the group has committed.
+  if (expireMs >= 0 && expireMs - commitMs !== COPIED_RETENTION_MS) return nowMs >= expireMs
+  return nowMs >= expireMs && nowMs - fromMs >= retentionMs
 }

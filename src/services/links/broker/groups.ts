@@ -9,13 +9,11 @@ import { OFFSETS_TOPIC } from '../../../cluster/topic-name.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import { topicLookup } from '../../groups/broker/group-topics.ts'
 import { commitOffsets } from '../../groups/core/offset-service.ts'
-import type { CommittedOffset } from '../../groups/core/offsets.ts'
+import { COPIED_RETENTION_MS, type CommittedOffset } from '../../groups/core/offsets.ts'
 import type { Progress } from '../ports/source.ts'
 import type { LinkDeps } from './context.ts'
 import { later, type Tasks } from './tasks.ts'
 
-/** Thirty days, with an odd end that no client asks for. The steward renews the offsets. */
-const RETENTION_MS = 30 * 86_400_000 + 7
 /** A group without members counts as active for this long after a commit. */
 const ACTIVE_MS = 60_000
 const GROUPS_MAX = 256
@@ -103,7 +101,7 @@ async function writeGroup(
   const isOwn = (stored: CommittedOffset | undefined, write: Write): boolean =>
     stored !== undefined &&
     !isTruncated(stored, write) &&
-    stored.expireMs - stored.commitMs !== RETENTION_MS &&
+    stored.expireMs - stored.commitMs !== COPIED_RETENTION_MS &&
     // The commits of a former source count no more.
     (!link.isReversed || stored.commitMs > link.createdMs) &&
     (stored.offset > write.offset || ports.clock.wallMs() - stored.commitMs < ACTIVE_MS)
@@ -116,7 +114,7 @@ async function writeGroup(
     groupId: group,
     member: { memberId: '', instanceId: null },
     generation: -1,
-    retentionMs: RETENTION_MS,
+    retentionMs: COPIED_RETENTION_MS,
     unknownGroupCode: ErrorCode.GROUP_ID_NOT_FOUND,
     // A leader epoch of the source would make clients wait for it in this cluster.
     items: free.map((write) => {
