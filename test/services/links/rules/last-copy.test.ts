@@ -81,3 +81,19 @@ test('A failover keeps the transactions of a mirror that the accepted source has
     await end(west, 'failover')
     expect(await committed(west, 'orders')).toEqual(['0:a', '1:paid'])
   }))
+
+test('A backup of Kafka deletes no mirror once another mirror has shown it up', () =>
+  regions(SMALL, async (east, west) => {
+    for (const name of ['invoices', 'ledger']) await east.client.createTopic(name)
+    await east.sleep(5000)
+    const setBack = backUp(east)
+    await link(west, east, { deletions: true })
+    await treatAs(west, 'kafka')
+    await east.client.createTopic('orders')
+    for (const name of NAMES) await produce(east, name, ['only copy'])
+    await caughtUp(west)
+    await setBack()
+    await west.sleep(60_000)
+    expect(imageOf(west).topicNames()).toContain('orders')
+    expect(await stopped(west, 'orders')).toMatchObject({ kind: 'vanished' })
+  }))

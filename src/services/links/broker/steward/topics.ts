@@ -117,14 +117,19 @@ export class TopicFollower {
     for (const name of plan.absent)
       if (unknown.has(name)) this.#stop(plan, name, 'missing', 'The source has no such topic')
     const gone = plan.orphans.filter(({ topic }) => unknown.has(topic.name))
-    const isMost = 2 * gone.length > copiesOf(member.image(), link).length
+    const mirrors = copiesOf(member.image(), link)
+    const isMost = 2 * gone.length > mirrors.length
+    // Kafka has no marks, but a source that has lost records may have lost topics too.
+    const isSetBack =
+      !isMarked && options.deletions && mirrors.some((one) => one.role.problem?.kind === 'diverged')
     const nowMs = ports.clock.monotonicMs()
     for (const { topic, role } of gone) {
       const { name, id } = topic
       if (this.#link.isReversed) plan.rejoins.push(...orphanedRejoin({ topic, role }))
       if (role.problem?.kind === 'vanished') continue
       const isStranded = role.origins[0] !== source.clusterId || mayBeLastCopy(role)
-      if (role.state === 'mirror' && isMost && (isStranded || (!isMarked && gone.length > 1))) {
+      const isEmptied = isMost && (isStranded || (!isMarked && gone.length > 1))
+      if (role.state === 'mirror' && (isEmptied || isSetBack)) {
         const cause = 'The source lacks the topic, and nothing shows that a user has deleted it'
         this.#stop(plan, name, 'vanished', cause)
         // The verdict is stored, because new topics would change the majority.
