@@ -42,7 +42,7 @@ export interface AclPlan extends SeenAcls {
 }
 
 /** The start of the names that an ACL covers, or null if it covers only one. */
-const prefixOf = ({ patternType, resourceName: name }: Acl): string | null =>
+export const prefixOf = ({ patternType, resourceName: name }: Acl): string | null =>
   patternType === PatternType.PREFIXED ? name : name === WILDCARD ? '' : null
 
 /** As in the authorizer, an ALLOW reaches holds, pushes and dead jobs only by their prefix. */

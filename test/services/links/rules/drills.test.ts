@@ -5,10 +5,10 @@ import { AUDIT_TOPIC } from '../../../../src/security/audit/audit-event.ts'
 import { judgeLinks } from '../../../../src/services/links/commands/doctor.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
 import { ask } from '../../../simulator/push/support.ts'
-import { remove } from '../actions.ts'
+import { produce, remove } from '../actions.ts'
 import { act, brokerOf, end, link, regions, request, reverse } from '../regions.ts'
 import { create, offer } from '../shared/fixture.ts'
-import { AUDITED, aclsOf, goHome, grant, mayRead, revoke } from './support.ts'
+import { AUDITED, GUARDED, aclsOf, goHome, grant, mayRead, revoke } from './support.ts'
 
 async function notesOf(target: SimCluster): Promise<string> {
   await target.sleep(6000)
@@ -73,6 +73,30 @@ test('A right to a topic that is made anew while the link reads does not open th
       await west.sleep(1370)
     }
     expect(aclsOf(west)).toEqual([])
+  }))
+
+test('A new wildcard does not open saved records', () =>
+  regions(GUARDED, async (east, west) => {
+    await east.client.createTopic('pay')
+    await link(west, east, { acls: true })
+    await end(west, 'failover')
+    await produce(east, 'pay', ['stray'])
+    await reverse(east, west)
+    await grant(west, '!m:pay', 'm:*')
+    await west.sleep(6000)
+    expect(mayRead(east, 'm', 'pay.unmirrored-1')).toBe(false)
+  }))
+
+test('A link that cannot narrow a wildcard names the new topic that it opens', () =>
+  regions(GUARDED, async (east, west) => {
+    await east.client.createTopic('clicks')
+    await grant(east, 'analyst:*')
+    await link(west, east, { acls: true })
+    await act(west, 'pause')
+    await west.client.createTopic('payroll')
+    expect(await notesOf(west)).toMatch(/wildcards and prefixes open.*: payroll/)
+    await act(west, 'resume')
+    expect(await notesOf(west)).not.toContain('payroll')
   }))
 
 test('The ACLs of a push follow with its topic, there and back', () =>

@@ -4,8 +4,9 @@ import { revokedSubjects } from '../../../../src/cluster/security/revoked.ts'
 import { Operation, ResourceType } from '../../../../src/security/acl/acl.ts'
 import { anonymousIdentity } from '../../../../src/security/identity.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
-import { act, addressesOf, brokerOf, caughtUp, end, link, regions, sever } from '../regions.ts'
-import { GUARDED, aclOf, aclsOf, goHome, grant, imageOf, revoke } from './support.ts'
+import { act, addressesOf, brokerOf, caughtUp, end, link, regions } from '../regions.ts'
+import { reverse, sever } from '../regions.ts'
+import { AUDITED, GUARDED, aclOf, aclsOf, goHome, grant, imageOf, revoke } from './support.ts'
 
 const controllerOf = (cluster: SimCluster) => brokerOf(cluster).member.controller
 const revokedIn = (cluster: SimCluster): string =>
@@ -108,6 +109,18 @@ test('Links in both directions do not undo a change of access', () =>
     await east.sleep(6000)
     await act(west, 'resume').then(() => west.sleep(6000))
     for (const one of [east, west]) expect([aclsOf(one), revokedIn(one)]).toEqual([[], ''])
+  }))
+
+test('The way home names a revoked user whom a wildcard spares', () =>
+  regions(AUDITED, async (east, west) => {
+    await east.client.createTopic('pay')
+    await grant(east, 'fired:*')
+    await link(west, east, { acls: true })
+    await end(west, 'failover')
+    await change(west, 'revoke', 'fired')
+    await reverse(east, west)
+    const { cutover } = await end(east, 'promote')
+    expect(cutover?.warnings).toContainEqual(expect.stringMatching(/has revoked.*: User:fired$/))
   }))
 
 /** Sends a request of `ann` to the last broker, and returns its error. */

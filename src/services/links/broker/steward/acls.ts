@@ -2,6 +2,7 @@
 // source, so it notes them first.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
+import { QUEUE_TOPIC } from '../../../../cluster/decide/internal-topics.ts'
 import type { Outcome } from '../../../../cluster/decision.ts'
 import { deepEqual } from '../../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
@@ -29,12 +30,14 @@ import {
   opensByName,
   orphanAcls,
   planAcls,
+  prefixOf,
+  savedAcls,
   surplusAcls,
   type AclTarget,
 } from '../../core/acls.ts'
 import { copiesOf, isSaved } from '../../core/plan.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { CHOSEN, about } from '../../core/status.ts'
+import { CHOSEN, about, isLive } from '../../core/status.ts'
 import type { Moment } from '../../ports/source.ts'
 import { check, type SourceCluster } from '../source/cluster.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -103,6 +106,19 @@ export function ownUsers(
   for (const { role, principal } of roleMembers.values())
     if (users.has(ROLE_PREFIX + role)) users.add(principal)
   return users
+}
+
+/** A sentence on new topics of this cluster, for as long as the link cannot narrow its copies. */
+export function reachNotes({ member, notebook }: StewardDeps, link: Link): string[] {
+  if (!link.options.acls || !isLive(link.state)) return []
+  const shared = new Set(notebook.of('inheritance', link)?.sharedAcls)
+  const wide = (notebook.read('acls', link.name) ?? []).filter(
+    (acl) => prefixOf(acl) !== null && !shared.has(aclKey(acl)),
+  )
+  return about(
+    "Until the link next copies ACLs, the copied wildcards and prefixes open this cluster's own",
+    topicsOf(member.image(), link).ownTopics.filter((name) => allowedIn(wide, [name]).length > 0),
+  )
 }
 
 /** The source as a steward has last seen it. */
@@ -228,6 +244,16 @@ export function auditChange(
   })
 }
 
+/** A copied wildcard opens saved records too, so they get the new DENYs of their original. */
+function savedGuards(image: ClusterImage, added: readonly Acl[]): Acl[] {
+  return [...image.allTopics()].flatMap(({ id, name: saved }) => {
+    if (!isSaved(roleOf(image, id))) return []
+    const topic = image.topicById(roleOf(image, id)?.sourceId.split('/')[0] ?? '')
+    const original = topic?.configs.get(QUEUE_TOPIC) ?? topic?.name ?? saved.replace(/\.[^.]+$/, '')
+    return savedAcls(added, { original, saved }, false)
+  })
+}
+
 async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promise<void> {
   const { member, notebook, log } = deps
   const wanted = new Set(acls.map(aclKey))
@@ -237,6 +263,7 @@ async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promis
   if (added.length + removed.length === 0) return
   const all = await noteFollowing(deps, link, added)
   const outcomes = [
+    ...(await alterAcls(deps, 'createAcls', savedGuards(member.image(), added))),
     ...(await alterAcls(deps, 'createAcls', added)),
     ...(await alterAcls(deps, 'deleteAcls', removed)),
   ]

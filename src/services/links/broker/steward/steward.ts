@@ -9,6 +9,7 @@ import { isCopying, isLive, listed, statusOf } from '../../core/status.ts'
 import type { Cutover, LinkStatus } from '../../ports/links.ts'
 import { linkLoop } from '../loop.ts'
 import { commitAll, expected } from '../tasks.ts'
+import { reachNotes } from './acls.ts'
 import { freeze, planCutover, release } from './cutover.ts'
 import { Tracker, type StewardDeps } from './tracker.ts'
 import { Watcher } from './watcher.ts'
@@ -91,6 +92,12 @@ export class Steward {
       { reports, latest, cut, problems, problem, notes },
       ports.clock.wallMs(),
     )
+  }
+
+  /** Like `status`, with the notes that cost too much for each step. */
+  report(): LinkStatus {
+    const status = this.status()
+    return { ...status, notes: [...status.notes, ...reachNotes(this.#deps, this.#link)] }
   }
 
   /** Asks the brokers for their latest offsets. */

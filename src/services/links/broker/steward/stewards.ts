@@ -161,7 +161,7 @@ export class Stewards {
     if (steward === undefined) throw later(`No broker tends the link ${name} at the moment`)
     if (plan === undefined) await steward.refresh()
     const cutover = plan && (await steward[plan]())
-    return { ...steward.status(), ...(cutover && { cutover }) }
+    return { ...steward.report(), ...(cutover && { cutover }) }
   }
 
   #create(notebook: Notebook, link: Link): Steward {
