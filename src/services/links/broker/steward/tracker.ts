@@ -91,8 +91,11 @@ export class Tracker {
   constructor(deps: StewardDeps, link: Link) {
     const cut = deps.notebook.read('cut', link.name)
     this.#deps = deps
-    // A link without a source stands in for a deleted one.
-    const isOwn = (id?: number): boolean => id === link.id || link.options.from.length === 0
+    // A link without a source stands in for a deleted one. The pages of a link that has ended
+    // are older than the writes that this cluster has taken since.
+    const { linkId: endedId = 0 } = deps.notebook.read('ownership', link.name) ?? {}
+    const isOwn = (id = 0): boolean =>
+      id === link.id || (link.options.from.length === 0 && id > endedId)
     const page = deps.notebook.read('missing', link.name)
     const missing = isOwn(page?.linkId) ? page : null
     this.problems = new Map(missing?.problems)
