@@ -6,6 +6,8 @@ const promotion = testedIn('services/links/rules/promotion')
 const revocation = testedIn('services/links/rules/revocation')
 const rights = testedIn('services/links/rules/rights')
 const drills = testedIn('services/links/rules/drills')
+const offsets = testedIn('services/links/rules/offsets')
+const lastCopy = testedIn('services/links/rules/last-copy')
 const told = testedIn('services/links/rules/told')
 const STEWARD = 'services/links/broker/steward'
 const ACLS = 'services/links/core/acls'
@@ -90,6 +92,29 @@ export const LINK_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'services/links/broker/service',
     'catchUpAs(access, this.#deps)',
     'Promise.resolve()',
+  ),
+  'failover-returns-to-former-drill': offsets(
+    'The failover of a deleted link does not return',
+    `${STEWARD}/tracker`,
+    'id > endedId',
+    'true',
+  ),
+  'failover-hides-late-group': offsets(
+    'A failover names the groups that a stopped input',
+    `${STEWARD}/cutover`,
+    'running.has(one.topic)',
+  ),
+  'backup-deletes-mirror': lastCopy(
+    'A backup of Kafka deletes no mirror',
+    `${STEWARD}/topics`,
+    'isEmptied || isSetBack',
+    'isEmptied',
+  ),
+  'wildcard-opens-saved-records': drills(
+    'A new wildcard does not open saved records',
+    `${STEWARD}/acls`,
+    'savedGuards(member.image(), added)',
+    '[]',
   ),
   'new-steward-forgets-warnings': told(
     'A new steward knows what is missing',

@@ -253,6 +253,15 @@ test.each([1, 2])('A failover under load keeps each transaction once, seed %i', 
   }),
 )
 
+test('A link that leaves out groups warns of the keys of transactions without records', () =>
+  regions(SMALL, async (east, west) => {
+    await east.client.createTopic('orders')
+    await transact(east, 'orders', 'orders')
+    await link(west, east, { groups: ['billing'] })
+    const { cutover } = await end(west, 'promote')
+    expect(cutover?.warnings).toEqual([expect.stringContaining('only committed offsets')])
+  }))
+
 test('The key of a transaction follows only with its topic, even if that comes later', () =>
   regions(SMALL, async (east, west) => {
     for (const name of ['orders', 'later', 'own']) await east.client.createTopic(name)

@@ -153,7 +153,7 @@ test('A new steward knows what is missing, although the source is gone', () =>
     await west.machine(1).start()
     const { cutover } = await end(west, 'failover')
     const names = cutover?.warnings.map((text) => text.split(': ').at(-1))
-    expect(names).toEqual(['clash', 'secret', 'hidden', 'new', 'out'])
+    expect(names).toEqual(['clash', 'late', 'secret', 'hidden', 'new', 'out'])
     expect(await offsetOf(west, 'late', 'pay')).toBe(0)
   }))
 

@@ -122,6 +122,13 @@ export const truncationWarnings = (
   ),
 ]
 
+/** Kafka Streams trusts its local state up to an offset, which the changelog may have lost. */
+export const streamsWarnings = (truncations: readonly Truncation[]): string[] =>
+  about(
+    'Kafka Streams may keep lost records in its local state. Empty its state.dir before it reads',
+    truncations.flatMap(({ topic: { name } }) => (name.endsWith('-changelog') ? name : [])),
+  )
+
 /**
  * Resolves once the records are durable, to conditions for the change that truncates them. If that
  * change is delayed until the next attempt has emptied their topics, it must fail.

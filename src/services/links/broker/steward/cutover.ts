@@ -29,7 +29,8 @@ import type { TailRequest } from '../copy/endings.ts'
 import type { Write } from '../groups.ts'
 import { progressOf } from '../origin.ts'
 import { commit, commitAll, later } from '../tasks.ts'
-import { truncationWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
+import { streamsWarnings, truncationWarnings, truncationOf, saveTails } from './asides.ts'
+import type { Truncation } from './asides.ts'
 import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
 
@@ -47,6 +48,22 @@ function reportsOf(all: Reports, { topic }: Linked): Report[] {
   })
 }
 
+/** This cluster's progress in some mirrors that was last written until `untilMs`. */
+async function progressIn(
+  deps: StewardDeps,
+  mirrors: readonly Linked[],
+  untilMs?: number,
+): Promise<Progress[]> {
+  if (mirrors.length === 0) return []
+  const unavailable = (): never => {
+    throw later('A coordinator of this cluster is unavailable')
+  }
+  const queues = await deps.queueStates.archive(unavailable)
+  const groups = (await deps.coordinators.collect()).flatMap((records) => records ?? unavailable())
+  const topics = mirrors.map(({ topic }) => topic)
+  return progressOf({ topics, groups: [...groups, ...queues] }, untilMs)
+}
+
 /**
  * Progress from before a reversal that the new source never had. The reversal removed its output.
  */
@@ -56,19 +73,47 @@ async function strayProgress(
   link: Link,
 ): Promise<Progress[]> {
   if (!link.isReversed || cut === null) return []
-  const unavailable = (): never => {
-    throw later('A coordinator of this cluster is unavailable')
-  }
-  const queues = await deps.queueStates.archive(unavailable)
-  const groups = (await deps.coordinators.collect()).flatMap((records) => records ?? unavailable())
-  const topics = copiesOf(deps.member.image(), link.name).map(({ topic }) => topic)
+  const mirrors = copiesOf(deps.member.image(), link.name)
   const followed = new Set(cut.progress.map(keyOf))
-  return progressOf({ topics, groups: [...groups, ...queues] }, link.createdMs).filter(
+  return (await progressIn(deps, mirrors, link.createdMs)).filter(
     (one) =>
       selectsGroup(link.options, one.group) &&
       !followed.has(keyOf(one)) &&
       !problems.has(one.topic),
   )
+}
+
+/** The sentences on the groups that do not stand at the cut, although their output does. */
+async function groupWarnings(deps: StewardDeps, tracker: Tracker, link: Link): Promise<string[]> {
+  const { cut, late, problems } = tracker
+  const mirrors = copiesOf(deps.member.image(), link.name)
+  const groupsOf = (all: readonly Progress[]): string[] => [...new Set(all.map((one) => one.group))]
+  if (cut === null) {
+    const rejoined = mirrors.filter(({ role }) => role.parting !== undefined)
+    return about(
+      'These groups keep the offsets that they have here, so they may skip records whose output ' +
+        'the reversal has removed, or repeat others',
+      groupsOf(await progressIn(deps, rejoined)),
+    )
+  }
+  const running = new Set(
+    mirrors.flatMap(({ topic: { name } }) => (problems.has(name) ? [] : name)),
+  )
+  const followed = new Set(cut.progress.map(keyOf))
+  const isMissed = (one: Progress): boolean =>
+    running.has(one.topic) && !followed.has(keyOf(one)) && !one.group.startsWith(PUSH_GROUPS)
+  return [
+    ...about(
+      'The source lacks offsets that these groups had here before the reversal, ' +
+        'so they return to the first record',
+      groupsOf(await strayProgress(deps, tracker, link)),
+    ),
+    ...about(
+      'The cut lacks offsets of these groups, so they go on from older ones or the first record, ' +
+        'and may repeat their output',
+      link.state === 'failing-over' ? groupsOf(late.progress.filter(isMissed)) : [],
+    ),
+  ]
 }
 
 /** Plans the end of a link from the leaders' reports. It changes nothing. */
@@ -134,11 +179,7 @@ export async function planCutover(
     ...commonWarnings(tracker, status),
     ...(deps.notebook.of('inheritance', link)?.isUninformed === true ? [UNINFORMED] : []),
     ...truncationWarnings(deps, truncations),
-    ...about(
-      'The source lacks offsets that these groups had here before the reversal, ' +
-        'so they return to the first record',
-      [...new Set((await strayProgress(deps, tracker, link)).map(({ group }) => group))],
-    ),
+    ...(await groupWarnings(deps, tracker, link)),
     ...pushWarnings(deps, tracker, truncations),
     ...tracker.schemaWarnings(link),
     ...tracker.omissions,
@@ -165,7 +206,11 @@ export async function planCutover(
       sharedBy(image, link).map(({ topic }) => topic.name),
     ),
     ...(link.state === 'failing-over'
-      ? [...tracker.backlog, ...failoverWarnings(tracker, link, truncations)]
+      ? [
+          ...tracker.backlog,
+          ...failoverWarnings(tracker, link, truncations),
+          ...streamsWarnings(truncations),
+        ]
       : []),
   ]
   const { lagRecords, lagSeconds } = status

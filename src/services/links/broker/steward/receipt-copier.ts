@@ -26,6 +26,9 @@ const STORING_MAX = 8
 /** After this many failed fetches in a row, the cut goes on without their receipts. */
 const FAILURES_MAX = 3
 const LACKING = 'The idempotency keys of HTTP transactions have not all followed'
+const WITHOUT_RECORDS =
+  'The link leaves out groups, so an HTTP transaction that has only committed offsets may commit ' +
+  'again if it is repeated here'
 
 type Deps = LinkDeps & { readonly notebook: Notebook; readonly receipts: ReceiptTasks }
 type Place = Pick<Copied, 'topicId' | 'cursors'>
@@ -44,6 +47,9 @@ const isAt = ({ topicId, cursors }: Place, { receipts }: Moment): boolean =>
 
 const isWithin = ({ topicId, cursors }: Place, { receipts }: Moment): boolean =>
   topicId === receipts?.topicId && cursors.every(({ end }, at) => end <= (receipts.ends[at] ?? 0))
+
+/** A receipt without records does not name its group. */
+const hasAllGroups = ({ groups }: Link['options']): boolean => deepEqual(groups, ['*'])
 
 /** The topics of a moment, and whether each counts for the cut. */
 const followedIn = ({ topics }: Moment, reportsOf: ReportsOf): Map<string, boolean> =>
@@ -147,12 +153,10 @@ export class ReceiptCopier {
     if (last === undefined) return
     const followed = followedIn(cut, reportsOf)
     const skipped = new Set(this.#skipped.filter((topic) => followed.has(topic)))
-    // A receipt without records does not name its group.
-    const hasAllGroups = deepEqual(options.groups, ['*'])
     const isFollowed = ({ ranges }: Page['receipts'][number]): boolean => {
       if (ranges.some(({ topic }) => followed.get(topic))) return true
       for (const { topic } of ranges) if (followed.has(topic)) skipped.add(topic)
-      return ranges.length === 0 && hasAllGroups
+      return ranges.length === 0 && hasAllGroups(options)
     }
     const pages = due.flatMap((step) => step.pages)
     await forEachConcurrent(pages, STORING_MAX, ({ receipts }) =>
@@ -181,11 +185,12 @@ export class ReceiptCopier {
   }
 
   /** A sentence for a promotion or failover, unless all keys of the cut are here. */
-  warnings({ source }: Link, cut: Cut | null, latest: Moment | null): string[] {
+  warnings({ source, options }: Link, cut: Cut | null, latest: Moment | null): string[] {
     if (source.kind === 'kafka' || (cut ?? latest)?.receipts?.ends.length === 0) return []
     // The steward stores a cut's receipts in the step in which it stores the cut.
     const places = [this.#stored, ...(this.#failures.store === null ? this.#waiting : [])]
     const isWhole = cut !== null && places.some((place) => isAt(place, cut))
-    return isWhole ? [] : [`${LACKING}, so a transaction that is repeated here may commit again`]
+    if (!isWhole) return [`${LACKING}, so a transaction that is repeated here may commit again`]
+    return hasAllGroups(options) || options.groups.length === 0 ? [] : [WITHOUT_RECORDS]
   }
 }

@@ -28,7 +28,8 @@ import type { LinkDeps } from '../context.ts'
 import type { Endings, FoundTail, TailRequest } from '../copy/endings.ts'
 import { At, type SourceCluster } from '../source/cluster.ts'
 import { commitAll, later, orNull } from '../tasks.ts'
-import { truncationWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
+import { streamsWarnings, truncationWarnings, truncationOf, saveTails } from './asides.ts'
+import type { Truncation } from './asides.ts'
 import type { StewardDeps } from './tracker.ts'
 
 type Deps = LinkDeps & { readonly endings: Endings }
@@ -157,9 +158,9 @@ function strayWarnings(
     const isSystem = name.startsWith('__') || name === SCHEMAS_TOPIC
     return byId.has(id) || isSystem || isCopy(role) || isSaved(role) ? [] : name
   })
-  const reused = tails.flatMap(({ topicId, partition, offset, records }) => {
+  const reused = tails.flatMap(({ topicId, partition, offset }) => {
     const one = byId.get(topicId)
-    return one && records > 0 && (one.parting.nexts[partition] ?? 0) <= offset ? one.topic.name : []
+    return one && (one.parting.nexts[partition] ?? 0) <= offset ? one.topic.name : []
   })
   return [
     ...about(
@@ -167,7 +168,7 @@ function strayWarnings(
       tails.some(({ hasCommits }) => hasCommits) ? others : [],
     ),
     ...about(
-      'New records take the offsets of saved ones. Reset the groups that the link leaves out in',
+      'New records take the offsets of removed ones. Reset the groups that the link leaves out in',
       [...new Set(reused)],
     ),
   ]
@@ -209,6 +210,7 @@ export async function planRejoins(
     ),
     ...truncationWarnings(deps, planned),
     ...strayWarnings(deps, rejoins, all),
+    ...streamsWarnings(planned.filter(({ outcome }) => outcome.savedRecords > 0)),
     ...about(
       'The new source has deleted these topics',
       where((one) => one.source === null),
