@@ -29,6 +29,22 @@ test('A failover before the first cut of a reversal names the groups that are ah
     expect(cutover?.warnings).toContainEqual(expect.stringMatching(/may skip records.*: app$/))
   }))
 
+test.for(['deleted', 'selective'])('A %s link names the groups that it does not restart', (kind) =>
+  regions(SMALL, async (east, west) => {
+    const out = await east.client.createTopic('out')
+    await produce(east, (await east.client.createTopic('in')).name, ['a'])
+    await link(west, east, { groups: [kind === 'deleted' ? '*' : '!app'] })
+    await end(west, 'failover')
+    await transact(await producerOf(east), [out], 'of a')
+    await commit(east, 'app', 'in', 1)
+    await reverse(east, west)
+    if (kind === 'deleted') await request(east, { action: 'delete', name: 'dr' })
+    const { cutover } = await end(east, kind === 'deleted' ? 'failover' : 'promote')
+    expect([await offsetOf(east, 'app', 'in'), await committed(east, 'out')]).toEqual([1, []])
+    expect(cutover?.warnings).toContainEqual(expect.stringMatching(/may skip records.*: app$/))
+  }),
+)
+
 test('The failover of a deleted link does not return to the cut of an earlier drill', () =>
   regions(SMALL, async (east, west) => {
     await east.client.createTopic('pay')

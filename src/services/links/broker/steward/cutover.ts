@@ -88,30 +88,38 @@ async function groupWarnings(deps: StewardDeps, tracker: Tracker, link: Link): P
   const { cut, late, problems } = tracker
   const mirrors = copiesOf(deps.member.image(), link.name)
   const groupsOf = (all: readonly Progress[]): string[] => [...new Set(all.map((one) => one.group))]
-  if (cut === null) {
-    const rejoined = mirrors.filter(({ role }) => role.parting !== undefined)
-    return about(
-      'These groups keep the offsets that they have here, so they may skip records whose output ' +
-        'the reversal has removed, or repeat others',
-      groupsOf(await progressIn(deps, rejoined)),
-    )
+  const strays = await strayProgress(deps, tracker, link)
+  const followed = new Set(cut?.progress.map(keyOf))
+  const restarted = new Set(strays.map(keyOf))
+  const rejoined = mirrors.filter(({ role }) => role.parting !== undefined)
+  const partings = new Map(rejoined.map(({ topic, role }) => [topic.name, role.parting]))
+  // A group that has read beyond the gap has been in use since the reversal.
+  const isStale = (one: Progress): boolean => {
+    const { ends, nexts } = partings.get(one.topic) ?? {}
+    const [end = 0, next = 0] = [ends?.[one.partition], nexts?.[one.partition]]
+    const isBeforeGap = Math.max(one.offset, end) < next
+    return !followed.has(keyOf(one)) && !restarted.has(keyOf(one)) && (cut === null || isBeforeGap)
   }
   const running = new Set(
     mirrors.flatMap(({ topic: { name } }) => (problems.has(name) ? [] : name)),
   )
-  const followed = new Set(cut.progress.map(keyOf))
   const isMissed = (one: Progress): boolean =>
     running.has(one.topic) && !followed.has(keyOf(one)) && !one.group.startsWith(PUSH_GROUPS)
   return [
     ...about(
       'The source lacks offsets that these groups had here before the reversal, ' +
         'so they return to the first record',
-      groupsOf(await strayProgress(deps, tracker, link)),
+      groupsOf(strays),
+    ),
+    ...about(
+      'These groups keep the offsets that they have here, so they may skip records whose output ' +
+        'the reversal has removed, or repeat others',
+      groupsOf((await progressIn(deps, rejoined)).filter(isStale)),
     ),
     ...about(
       'The cut lacks offsets of these groups, so they go on from older ones or the first record, ' +
         'and may repeat their output',
-      link.state === 'failing-over' ? groupsOf(late.progress.filter(isMissed)) : [],
+      cut && link.state === 'failing-over' ? groupsOf(late.progress.filter(isMissed)) : [],
     ),
   ]
 }
