@@ -2,6 +2,7 @@
 // source, so it notes them first.
 import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
+import { QUEUE_TOPIC } from '../../../../cluster/decide/internal-topics.ts'
 import type { Outcome } from '../../../../cluster/decision.ts'
 import { deepEqual } from '../../../../cluster/image-delta.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
@@ -29,11 +30,14 @@ import {
   opensByName,
   orphanAcls,
   planAcls,
+  prefixOf,
+  savedAcls,
+  surplusAcls,
   type AclTarget,
 } from '../../core/acls.ts'
 import { copiesOf, isSaved } from '../../core/plan.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { about } from '../../core/status.ts'
+import { CHOSEN, about, isLive } from '../../core/status.ts'
 import type { Moment } from '../../ports/source.ts'
 import { check, type SourceCluster } from '../source/cluster.ts'
 import type { StewardDeps } from './tracker.ts'
@@ -78,6 +82,16 @@ function topicsOf(image: ClusterImage, link: Link): Pick<AclTarget, 'mirrors' | 
   return { mirrors, ownTopics }
 }
 
+/** Returns the lookup of the names that ACLs have for a topic, its holds and its pushes. */
+export function resourcesIn(image: ClusterImage): (topic: string) => string[] {
+  const pushes = Map.groupBy(pushesOf(image), ({ topic }) => topic)
+  return (topic) => [
+    topic,
+    HOLD_PREFIX + topic,
+    ...(pushes.get(topic) ?? []).map(({ name }) => PUSH_PREFIX + name),
+  ]
+}
+
 /** The users to whom this cluster alone gives a right to its own topics, also by a role. */
 export function ownUsers(
   { member, notebook }: StewardDeps,
@@ -92,6 +106,19 @@ export function ownUsers(
   for (const { role, principal } of roleMembers.values())
     if (users.has(ROLE_PREFIX + role)) users.add(principal)
   return users
+}
+
+/** A sentence on new topics of this cluster, for as long as the link cannot narrow its copies. */
+export function reachNotes({ member, notebook }: StewardDeps, link: Link): string[] {
+  if (!link.options.acls || !isLive(link.state)) return []
+  const shared = new Set(notebook.of('inheritance', link)?.sharedAcls)
+  const wide = (notebook.read('acls', link.name) ?? []).filter(
+    (acl) => prefixOf(acl) !== null && !shared.has(aclKey(acl)),
+  )
+  return about(
+    "Until the link next copies ACLs, the copied wildcards and prefixes open this cluster's own",
+    topicsOf(member.image(), link).ownTopics.filter((name) => allowedIn(wide, [name]).length > 0),
+  )
 }
 
 /** The source as a steward has last seen it. */
@@ -122,12 +149,7 @@ export async function followAcls(
   const { mirrors, ownTopics } = topicsOf(image, link)
   const inheritance = notebook.of('inheritance', link)
   const groups = [...new Set(cut?.progress.map(({ group }) => group))]
-  const pushes = Map.groupBy(pushesOf(image), ({ topic }) => topic)
-  const resourcesOf = (topic: string): string[] => [
-    topic,
-    HOLD_PREFIX + topic,
-    ...(pushes.get(topic) ?? []).map(({ name }) => PUSH_PREFIX + name),
-  ]
+  const resourcesOf = resourcesIn(image)
   const closed = orphans.flatMap(resourcesOf)
   const target = {
     opensOrphan: (acl: Acl) => !isHere(acl) && allowedIn([acl], closed).length > 0,
@@ -147,13 +169,16 @@ export async function followAcls(
     (acl) => acl.permission === Permission.ALLOW && !present.has(aclKey(acl)) && isHere(acl),
   )
   // A reversal takes an ACL that was seen and is missing for revoked, so this comes last.
-  if (!deepEqual(before, { seen, narrowed, left }))
-    await notebook.write('seen', link.name, { seen, narrowed, left })
+  if (!deepEqual(before, { seen, narrowed, wide, left }))
+    await notebook.write('seen', link.name, { seen, narrowed, wide, left })
   if (inheritance !== null && revoked.length < inheritance.revoked.length)
     await notebook.write('inheritance', link.name, { ...inheritance, revoked: revoked.map(aclKey) })
   const withdrawn = (inheritance?.narrowed ?? []).filter((acl) => !present.has(aclKey(acl)))
+  const named = new Set([...left, ...narrowed].map(aclKey))
+  const ours = [...member.image().security.acls.values()].filter((acl) => !named.has(aclKey(acl)))
   return [
-    ...about("These wide ACLs apply here only to the link's topics and groups", namesOf(wide)),
+    ...about(CHOSEN.wide, namesOf(wide)),
+    ...about(CHOSEN.surplus, namesOf(surplusAcls({ ours, theirs: all }, target))),
     ...about(
       "These ACLs were revoked in the source, but stay as this cluster's own",
       namesOf(left),
@@ -219,6 +244,16 @@ export function auditChange(
   })
 }
 
+/** A copied wildcard opens saved records too, so they get the new DENYs of their original. */
+function savedGuards(image: ClusterImage, added: readonly Acl[]): Acl[] {
+  return [...image.allTopics()].flatMap(({ id, name: saved }) => {
+    if (!isSaved(roleOf(image, id))) return []
+    const topic = image.topicById(roleOf(image, id)?.sourceId.split('/')[0] ?? '')
+    const original = topic?.configs.get(QUEUE_TOPIC) ?? topic?.name ?? saved.replace(/\.[^.]+$/, '')
+    return savedAcls(added, { original, saved }, false)
+  })
+}
+
 async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promise<void> {
   const { member, notebook, log } = deps
   const wanted = new Set(acls.map(aclKey))
@@ -228,6 +263,7 @@ async function copy(deps: StewardDeps, link: Link, acls: readonly Acl[]): Promis
   if (added.length + removed.length === 0) return
   const all = await noteFollowing(deps, link, added)
   const outcomes = [
+    ...(await alterAcls(deps, 'createAcls', savedGuards(member.image(), added))),
     ...(await alterAcls(deps, 'createAcls', added)),
     ...(await alterAcls(deps, 'deleteAcls', removed)),
   ]

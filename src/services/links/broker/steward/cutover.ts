@@ -17,22 +17,22 @@ import { OffsetGap } from '../../../../tier/bucket/offset-gap.ts'
 import { repeatsOf } from '../../../push/broker/repeats.ts'
 import type { Report } from '../../core/cuts.ts'
 import { defaultChanges, followedStart, ownOf } from '../../core/followed.ts'
+import { UNINFORMED } from '../../core/handover.ts'
 import { copiesOf, mayBeLastCopy, type Linked } from '../../core/plan.ts'
 import { isHarmless } from '../../core/problems.ts'
 import { selects, selectsGroup } from '../../core/requests.ts'
 import { sharedBy } from '../../core/sharing.ts'
-import { about, statusOf, type Reports } from '../../core/status.ts'
+import { CHOSEN, about, statusOf, type Reports } from '../../core/status.ts'
 import type { Cutover, LinkStatus } from '../../ports/links.ts'
 import type { Position, Progress } from '../../ports/source.ts'
 import type { TailRequest } from '../copy/endings.ts'
 import type { Write } from '../groups.ts'
 import { progressOf } from '../origin.ts'
 import { commit, commitAll, later } from '../tasks.ts'
-import { truncationWarnings, truncationOf, saveTails, type Truncation } from './asides.ts'
+import { streamsWarnings, truncationWarnings, truncationOf, saveTails } from './asides.ts'
+import type { Truncation } from './asides.ts'
 import { recordOwnership } from './handover.ts'
 import { keyOf, type StewardDeps, type Tracker } from './tracker.ts'
-
-const IN_USE = 'These groups are in use here, and keep their own offsets'
 
 /** The topics of a link with their ends, and the description for the user. */
 export interface CutoverPlan {
@@ -48,6 +48,22 @@ function reportsOf(all: Reports, { topic }: Linked): Report[] {
   })
 }
 
+/** This cluster's progress in some mirrors that was last written until `untilMs`. */
+async function progressIn(
+  deps: StewardDeps,
+  mirrors: readonly Linked[],
+  untilMs?: number,
+): Promise<Progress[]> {
+  if (mirrors.length === 0) return []
+  const unavailable = (): never => {
+    throw later('A coordinator of this cluster is unavailable')
+  }
+  const queues = await deps.queueStates.archive(unavailable)
+  const groups = (await deps.coordinators.collect()).flatMap((records) => records ?? unavailable())
+  const topics = mirrors.map(({ topic }) => topic)
+  return progressOf({ topics, groups: [...groups, ...queues] }, untilMs)
+}
+
 /**
  * Progress from before a reversal that the new source never had. The reversal removed its output.
  */
@@ -57,19 +73,55 @@ async function strayProgress(
   link: Link,
 ): Promise<Progress[]> {
   if (!link.isReversed || cut === null) return []
-  const unavailable = (): never => {
-    throw later('A coordinator of this cluster is unavailable')
-  }
-  const queues = await deps.queueStates.archive(unavailable)
-  const groups = (await deps.coordinators.collect()).flatMap((records) => records ?? unavailable())
-  const topics = copiesOf(deps.member.image(), link.name).map(({ topic }) => topic)
+  const mirrors = copiesOf(deps.member.image(), link.name)
   const followed = new Set(cut.progress.map(keyOf))
-  return progressOf({ topics, groups: [...groups, ...queues] }, link.createdMs).filter(
+  return (await progressIn(deps, mirrors, link.createdMs)).filter(
     (one) =>
       selectsGroup(link.options, one.group) &&
       !followed.has(keyOf(one)) &&
       !problems.has(one.topic),
   )
+}
+
+/** The sentences on the groups that do not stand at the cut, although their output does. */
+async function groupWarnings(deps: StewardDeps, tracker: Tracker, link: Link): Promise<string[]> {
+  const { cut, late, problems } = tracker
+  const mirrors = copiesOf(deps.member.image(), link.name)
+  const groupsOf = (all: readonly Progress[]): string[] => [...new Set(all.map((one) => one.group))]
+  const strays = await strayProgress(deps, tracker, link)
+  const followed = new Set(cut?.progress.map(keyOf))
+  const restarted = new Set(strays.map(keyOf))
+  const rejoined = mirrors.filter(({ role }) => role.parting !== undefined)
+  const partings = new Map(rejoined.map(({ topic, role }) => [topic.name, role.parting]))
+  // A group that has read beyond the gap has been in use since the reversal.
+  const isStale = (one: Progress): boolean => {
+    const { ends, nexts } = partings.get(one.topic) ?? {}
+    const [end = 0, next = 0] = [ends?.[one.partition], nexts?.[one.partition]]
+    const isBeforeGap = Math.max(one.offset, end) < next
+    return !followed.has(keyOf(one)) && !restarted.has(keyOf(one)) && (cut === null || isBeforeGap)
+  }
+  const running = new Set(
+    mirrors.flatMap(({ topic: { name } }) => (problems.has(name) ? [] : name)),
+  )
+  const isMissed = (one: Progress): boolean =>
+    running.has(one.topic) && !followed.has(keyOf(one)) && !one.group.startsWith(PUSH_GROUPS)
+  return [
+    ...about(
+      'The source lacks offsets that these groups had here before the reversal, ' +
+        'so they return to the first record',
+      groupsOf(strays),
+    ),
+    ...about(
+      'These groups keep the offsets that they have here, so they may skip records whose output ' +
+        'the reversal has removed, or repeat others',
+      groupsOf((await progressIn(deps, rejoined)).filter(isStale)),
+    ),
+    ...about(
+      'The cut lacks offsets of these groups, so they go on from older ones or the first record, ' +
+        'and may repeat their output',
+      cut && link.state === 'failing-over' ? groupsOf(late.progress.filter(isMissed)) : [],
+    ),
+  ]
 }
 
 /** Plans the end of a link from the leaders' reports. It changes nothing. */
@@ -133,12 +185,9 @@ export async function planCutover(
       shorter.map(({ topic }) => topic.name),
     ),
     ...commonWarnings(tracker, status),
+    ...(deps.notebook.of('inheritance', link)?.isUninformed === true ? [UNINFORMED] : []),
     ...truncationWarnings(deps, truncations),
-    ...about(
-      'The source lacks offsets that these groups had here before the reversal, ' +
-        'so they return to the first record',
-      [...new Set((await strayProgress(deps, tracker, link)).map(({ group }) => group))],
-    ),
+    ...(await groupWarnings(deps, tracker, link)),
     ...pushWarnings(deps, tracker, truncations),
     ...tracker.schemaWarnings(link),
     ...tracker.omissions,
@@ -165,7 +214,11 @@ export async function planCutover(
       sharedBy(image, link).map(({ topic }) => topic.name),
     ),
     ...(link.state === 'failing-over'
-      ? [...tracker.backlog, ...failoverWarnings(tracker, link, truncations)]
+      ? [
+          ...tracker.backlog,
+          ...failoverWarnings(tracker, link, truncations),
+          ...streamsWarnings(truncations),
+        ]
       : []),
   ]
   const { lagRecords, lagSeconds } = status
@@ -188,7 +241,7 @@ function commonWarnings({ cut, keptGroups }: Tracker, { state, topics }: LinkSta
       "These topics have stopped, so they may lack a part of a transaction or of a group's output",
       stopped.map(({ name }) => name),
     ),
-    ...about(IN_USE, keptGroups),
+    ...about(CHOSEN.inUse, keptGroups),
     ...about(
       'The link sees these groups no more at the source, and has left their copied offsets; ' +
         'delete them here if they should start anew',
@@ -403,7 +456,7 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
     }
   })
   // Only this last write has tried the groups that stand still at the source.
-  const warnings = new Set(link.cutover?.warnings.concat(about(IN_USE, tracker.keptGroups)))
+  const warnings = new Set(link.cutover?.warnings.concat(about(CHOSEN.inUse, tracker.keptGroups)))
   const cutover = link.cutover && { ...link.cutover, warnings: [...warnings] }
   const state = link.state === 'finishing' ? 'promoted' : 'failed-over'
   const { name, revision } = link

@@ -10,7 +10,7 @@ import { SCHEMAS_TOPIC, isDeadJobsTopic } from '../../../../cluster/topic-name.t
 import { HOLD_MS, PendingMoments, lacking, withUnseen } from '../../core/cuts.ts'
 import type { Report, ReportsOf } from '../../core/cuts.ts'
 import { asIn, copiesOf, isSelected, type Linked } from '../../core/plan.ts'
-import { about, listed, problemIn, type Reports } from '../../core/status.ts'
+import { CHOSEN, about, listed, problemIn, type Reports } from '../../core/status.ts'
 import type { Problem } from '../../ports/links.ts'
 import type { Moment, Position, Progress } from '../../ports/source.ts'
 import type { LinkDeps } from '../context.ts'
@@ -91,8 +91,11 @@ export class Tracker {
   constructor(deps: StewardDeps, link: Link) {
     const cut = deps.notebook.read('cut', link.name)
     this.#deps = deps
-    // A link without a source stands in for a deleted one.
-    const isOwn = (id?: number): boolean => id === link.id || link.options.from.length === 0
+    // A link without a source stands in for a deleted one. The pages of a link that has ended
+    // are older than the writes that this cluster has taken since.
+    const { linkId: endedId = 0 } = deps.notebook.read('ownership', link.name) ?? {}
+    const isOwn = (id = 0): boolean =>
+      id === link.id || (link.options.from.length === 0 && id > endedId)
     const page = deps.notebook.read('missing', link.name)
     const missing = isOwn(page?.linkId) ? page : null
     this.problems = new Map(missing?.problems)
@@ -324,9 +327,7 @@ export class Tracker {
       ...(behind.length > 0
         ? [`Groups and the cut wait for ${listed(behind)}`, ...this.#troubles]
         : []),
-      ...(this.keptGroups.length > 0
-        ? [`These groups are in use here, and keep their own offsets: ${listed(this.keptGroups)}`]
-        : []),
+      ...about(CHOSEN.inUse, this.keptGroups),
     ]
   }
 }
