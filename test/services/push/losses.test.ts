@@ -3,11 +3,12 @@ import { expect, test } from 'vitest'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { judgePushes } from '../../../src/services/push/commands/doctor.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
-import { Hook, ask, untilPush, values } from '../../simulator/push/support.ts'
+import { Hook, SECRET, URL, ask, untilPush, values } from '../../simulator/push/support.ts'
 import { TOOLS, encodeBatch } from '../../simulator/records.ts'
+import { restoreMachine } from '../../simulator/restored.ts'
 import { COMPACTED, SMALL, produce, producerOf, remove, transact, trim } from '../links/actions.ts'
 import { configure } from '../links/actions.ts'
-import { topicIn } from '../links/regions.ts'
+import { caughtUp, end, link, regions, sever, topicIn } from '../links/regions.ts'
 
 const withTopic =
   (configs: Record<string, string>, scenario: (cluster: SimCluster, hook: Hook) => Promise<void>) =>
@@ -37,16 +38,56 @@ test(
   withTopic(COMPACTED, async (cluster, hook) => {
     await write(cluster, 'x', 'xy', 'x', 'z')
     const { notes } = await ask(cluster, 'create', { from: 'start' })
-    expect(notes).toEqual([expect.stringContaining('min.compaction.lag.ms')])
+    const omitted = expect.stringContaining('The losses omit') as string
+    expect(notes).toEqual([expect.stringContaining('min.compaction.lag.ms'), omitted])
     expect([(await drained(cluster)).lost, hook.accepted.splice(0).join('')]).toEqual([0, 'yxz'])
     await ask(cluster, 'pause')
     await write(cluster, 'a', 'ab', 'a', 'c', 'd')
     await ask(cluster, 'resume')
     expect([(await drained(cluster)).lost, hook.accepted.join('')]).toEqual([2, 'bacd'])
-    await ask(cluster, 'replay', { from: 'start' })
+    expect((await ask(cluster, 'replay', { from: 'start' })).notes).toEqual([omitted])
     expect((await drained(cluster)).lost).toBe(2)
   }),
 )
+
+test("Compaction counts also beside a failover's gap", () =>
+  regions(SMALL, async (east, west) => {
+    const hook = new Hook(east)
+    await east.client.createTopic('orders', { configs: COMPACTED })
+    await ask(east, 'create')
+    await ask(east, 'pause')
+    await write(east, 'x', 'a')
+    await link(west, east)
+    await ask(west, 'create')
+    await ask(west, 'pause')
+    await caughtUp(west)
+    sever(east, west)
+    await end(west, 'failover')
+    await write(west, 'a', 'a', 'b', 'c')
+    await ask(west, 'resume')
+    expect([(await drained(west)).lost, hook.accepted.join('')]).toEqual([2, 'xabc'])
+  }))
+
+test("Compaction beside a restore's gap is a loss of unknown size", () =>
+  SimCluster.run(
+    { ...SMALL, settings: { ...SMALL.settings, 'store.url': 's3://bucket' } },
+    async (cluster) => {
+      const hook = new Hook(cluster)
+      const tiered = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+      await cluster.client.createTopic('orders', { configs: { ...COMPACTED, ...tiered } })
+      await ask(cluster, 'create')
+      await ask(cluster, 'pause')
+      await write(cluster, 'x', 'a')
+      await cluster.sleep(60_000)
+      await restoreMachine(cluster)
+      await cluster.startAll()
+      await write(cluster, 'a', 'a', 'b', 'c')
+      await cluster.sleep(60_000)
+      await ask(cluster, 'alter', { url: URL, secrets: [SECRET] })
+      await ask(cluster, 'resume')
+      expect([(await drained(cluster)).lost, hook.accepted.join('')]).toEqual([null, 'xabc'])
+    },
+  ))
 
 test(
   'Compaction counts also if the record waits behind its key',
@@ -158,5 +199,15 @@ test(
     expect([(await ask(cluster, 'describe')).state, hook.calls]).toEqual(['blocked', []])
     await configure(cluster, 'orders', 'replication.mode', 'majority')
     await cluster.until(() => hook.accepted.length === 1)
+  }),
+)
+
+test(
+  'A note says if a push starts before the place that was asked for',
+  withTopic({}, async (cluster) => {
+    await produce(cluster, 'orders', values(2))
+    for (const from of [{ offset: 3 }, { timeMs: Math.floor(cluster.clock.wallMs()) + 3_600_000 }])
+      expect((await ask(cluster, 'create', { from, dryRun: true })).notes.join()).toMatch(/earlier/)
+    expect((await ask(cluster, 'create', { from: { offset: 2 } })).notes).toEqual([])
   }),
 )

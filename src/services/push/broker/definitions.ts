@@ -17,7 +17,8 @@ import { PUSH_DEFAULTS } from '../ports/pushes.ts'
 import type { PushChange, PushChanged, PushRequest } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import type { CourierDeps } from './courier.ts'
-import { deadTopicOf, deletionNotes, offsetsAt, startOf } from './progress.ts'
+import { placeNotes } from './place-notes.ts'
+import { deadTopicOf, offsetsAt, startOf } from './progress.ts'
 import { endOf, lackOf, obstacleNotes, reuseOf, secretOf, shown, standbyOf } from './standing.ts'
 import type { Secret } from './standing.ts'
 import { expected, runTask } from './tasks.ts'
@@ -165,7 +166,7 @@ export async function create(
   if (isCompacting && minCompactionLagMs === 0)
     notes.push('Compaction can remove a record before its delivery. Set min.compaction.lag.ms')
   const first = from ?? (isBlind ? 'start' : 'end')
-  notes.push(...(await deletionNotes(deps, topic, first)))
+  notes.push(...(await placeNotes(deps, topic, first, 'create')))
   if (request.dryRun === true) return { push: shown(push), changes, notes }
   const place = { name, from: first, continues: inherits && from === undefined }
   const start = { topicId: topic.id, offsets: await startOf(deps, topic, place) }

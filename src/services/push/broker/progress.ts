@@ -138,26 +138,6 @@ export const offsetsAt = (
     return Math.min(Math.max(from.offset, start), end)
   })
 
-/** Returns a note if records at or after an offset or a time may have been deleted. */
-export async function deletionNotes(
-  deps: PushDeps,
-  topic: TopicImage,
-  from: PushFrom,
-): Promise<string[]> {
-  if (typeof from === 'string') return []
-  const offsets = await offsetsAt(deps, topic, from)
-  const places = (await offsetsAt(deps, topic, 'start')).flatMap((start, partition) => {
-    // The times of deleted records are unknown.
-    const asked = 'offset' in from ? from.offset : Math.max(0, (offsets[partition] ?? 0) - 1)
-    return asked < start ? `${topic.name}-${partition} before offset ${start}` : []
-  })
-  const [first] = places
-  if (first === undefined) return []
-  const others =
-    places.length > 1 ? `, and those of ${places.length - 1} more of its partitions,` : ''
-  return [`The records of ${first}${others} are deleted, so the push starts after them`]
-}
-
 /** Serves the task `pin`. */
 export async function pin(deps: PushDeps, at: Target & { end: number }): Promise<number> {
   const leader = await leaderOf(deps.partitions, at)

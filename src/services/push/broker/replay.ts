@@ -15,8 +15,8 @@ import { DeliveryState, type QueueState, type StateBatch } from '../../queues/po
 import type { PushFrom, PushResult } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import { store, topicOf } from './definitions.ts'
-import { begin, deadTopicOf, eachPartition, offsetsAt, queueOf } from './progress.ts'
-import { deletionNotes, step } from './progress.ts'
+import { placeNotes } from './place-notes.ts'
+import { begin, deadTopicOf, eachPartition, offsetsAt, queueOf, step } from './progress.ts'
 import { runTask, type ReplayedJobs } from './tasks.ts'
 
 const DONE = { deliveryState: DeliveryState.ARCHIVED, deliveryCount: 0 }
@@ -69,7 +69,7 @@ export async function replay(
   const { name } = push
   const topic = topicOf(deps, push.topic)
   const offsets = await offsetsAt(deps, topic, from)
-  const notes = await deletionNotes(deps, topic, from)
+  const notes = await placeNotes(deps, topic, from, 'replay')
   const dead = deadTopicOf(deps, push)
   const jobs = dead && (await jobsFrom(deps, push, dead.id, offsets))
   if (jobs) await runTask(deps, name, 'replay', { name, ...jobs })

@@ -196,7 +196,7 @@ export interface PushActions {
    * Sends the dead jobs again, or all records from a place on, whose delivery ends their jobs.
    * It moves no partition forward.
    * `records` counts the jobs, or the offsets that were done and now come again. It is null if the
-   * gap of a restore hides their number. `notes` says if the place is before the topic's start.
+   * gap of a restore hides their number. `notes` says if the topic may lack records.
    */
   replay: {
     request: Named & { readonly from: PushFrom | 'dead' }

@@ -24,6 +24,7 @@ import type { Cancel } from '../../../../ports/clock.ts'
 import type { Counter } from '../../../../ports/telemetry.ts'
 import type { Isolation, Partition } from '../../../../replication/partition.ts'
 import { Waiters } from '../../../../replication/waiters.ts'
+import { spansGap } from '../../../../tier/bucket/offset-gap.ts'
 import { AcknowledgeType, type Acknowledgement, type Keyed } from '../../core/delivery.ts'
 import { sizeOf, type Mark, type Span } from '../../core/spans.ts'
 import { QueueWindow, limitOf } from '../../core/window.ts'
@@ -203,10 +204,7 @@ export class QueuePartition {
     if (this.closed !== null) return this.closed
     const fates = new FateLog(ports, this.#fieldsOf(leader))
     const onLoss: OnLoss = (cause, run) => {
-      if (cause === 'deleted' || cause === 'absent') this.#gone.push({ ...run, cause })
-      // A broker's group tells its losses from a history that was compacted before it began.
-      if (cause === 'absent' && isBrokerGroup(this.key.groupId)) return
-      if (cause === 'deleted' || cause === 'absent') return fates.add(cause, run)
+      if (cause === 'deleted' || cause === 'absent') return this.#lose({ ...run, cause }, fates)
       counts.discarded.value += sizeOf(run)
       fates.add('discarded', run, cause)
     }
@@ -230,6 +228,15 @@ export class QueuePartition {
     this.#changed(this.active)
     this.#wake()
     return null
+  }
+
+  #lose(gone: Gone, fates: FateLog): void {
+    const isAbsent = gone.cause === 'absent'
+    // A gap is no loss, but the holes that compaction leaves beside it look like a part of it.
+    if (isAbsent && spansGap(sizeOf(gone)) && this.#topicSettings?.isCompacting !== true) return
+    this.#gone.push(gone)
+    // A broker's group tells its losses from a history that was compacted before it began.
+    if (!isAbsent || !isBrokerGroup(this.key.groupId)) fates.add(gone.cause, gone)
   }
 
   /** Applies `share.auto.offset.reset`. */

@@ -11,7 +11,6 @@ import { committedBatches } from '../../../../record/committed.ts'
 import * as header from '../../../../record/header.ts'
 import { wholeBatches } from '../../../../record/whole-batches.ts'
 import type { Isolation, Partition, ReadOutcome } from '../../../../replication/partition.ts'
-import { spansGap } from '../../../../tier/bucket/offset-gap.ts'
 import type { Range } from '../../core/spans.ts'
 import type { Offer, OfferedBatch } from '../../core/window.ts'
 import type { Verdict } from './deliverer.ts'
@@ -55,11 +54,11 @@ export function offeredBatches({ parts, aborted }: ReadOutcome): OfferedBatch[] 
   return batches
 }
 
-/** Lists the offsets of a read that have lost their records to compaction or to a stub. */
+/** Lists the offsets of a read that have no record. A read does not show where a gap begins. */
 function holesOf({ parts, nextOffset }: ReadOutcome, from: number): Range[] {
   const holes: Range[] = []
   const add = (to: number): void => {
-    if (to > from && !spansGap(to - from)) holes.push({ from, to })
+    if (to > from) holes.push({ from, to })
   }
   for (const part of wholeBatches(parts)) {
     for (let at = 0; at < part.length; at += header.batchLength(part, at)) {
