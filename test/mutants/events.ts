@@ -123,6 +123,18 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'events-ignore-level': rare('A cluster below level 5', SERVICE, 'image.isAlone', 'true'),
   'checkpoint-outlives-loss': rare('An event of a lost disk', RECALL, 'rewinds, gaps,', 'rewinds,'),
+  'event-outlives-skip': rare(
+    'An event whose record an operator',
+    'broker/leaders',
+    'if (isLost)',
+    'if (false)',
+  ),
+  'lost-record-hides-its-successor': rare(
+    'An event whose record an operator',
+    'core/identities',
+    '?? -1) >= offset',
+    '?? -1) >= 0',
+  ),
   'checkpoint-outlives-lossy-failover': rare(
     'An event that an available topic loses',
     RECALL,

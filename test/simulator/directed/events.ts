@@ -2,11 +2,16 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
+import { offset } from '../../../src/base/units.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { Leader } from '../../../src/replication/leader.ts'
 import type { Verdicts } from '../../../src/services/endpoints/broker/methods.ts'
 import { partitionOf, recordOf } from '../../../src/services/endpoints/core/record.ts'
-import { end, link, regions, reverse, sever } from '../../services/links/regions.ts'
+import { headKey } from '../../../src/tier/keys.ts'
+import { decodeHead } from '../../../src/tier/manifest/head.ts'
+import { LostRecords } from '../../../src/tier/repair/skip.ts'
+import { trim } from '../../services/links/actions.ts'
+import { end, link, regions, reverse, sever, topicIn } from '../../services/links/regions.ts'
 import { wrapped } from '../../support/stores.ts'
 import { SimCluster, type SimClusterOptions } from '../cluster.ts'
 import { Gateways, TOPIC, identityOf, outcomeOf, type Deliver } from '../events/fixture.ts'
@@ -21,6 +26,7 @@ type Values = Record<string, string>
 
 const DAY_MS = 86_400_000
 const WARNING = 'repeated events may be stored again'
+const NO_RECORD = 'webhook repeats an event whose record is missing'
 const SETTINGS = {
   'store.url': 's3://bucket',
   'log.retention.check.interval.ms': '500',
@@ -634,6 +640,42 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.deepEqual(await it.deliver('kept', 'lost'), ['duplicate', 'stored'])
     assert.deepEqual(cluster.logged(WARNING), [])
   }, TIERED),
+
+  'An event whose record an operator has skipped is stored again': world(
+    async (it, cluster) => {
+      for (const event of ['lost', 'kept', 'last']) {
+        await expectAll(it, 'stored', event)
+        await cluster.sleep(12_000)
+      }
+      await restart(cluster)
+      cluster.bucket.lose(cluster.bucket.keys('').find((key) => key.endsWith('.seg')) ?? '')
+      await expectAll(it, 'duplicate', 'lost', 'kept')
+      assert.equal(cluster.logged(NO_RECORD).length, 1)
+      const head = cluster.bucket.peek(headKey({ ...topicIn(cluster, TOPIC), partition: 0 }))
+      const ports = { ...TOOLS, store: cluster.bucket.connect() }
+      const lost = new LostRecords(ports, decodeHead(TOOLS.crypto, head ?? new Uint8Array()))
+      for await (const one of lost.find({ from: offset(0), to: offset(3) }, () => undefined))
+        await lost.skip(one)
+      await cluster.sleep(60_000)
+      const copies = await Promise.all(['new', 'lost', 'kept', 'lost'].map(it.builtIn()))
+      assert.deepEqual(copies.map(outcomeOf), ['stored', 'stored', 'duplicate', 'duplicate'])
+      assert.match(String(cluster.logged(WARNING)[0]?.fields['why']), /first record is lost/)
+      await restart(cluster)
+      await expectAll(it, 'duplicate', 'lost')
+      assert.deepEqual(await it.events(), ['kept', 'last', 'new', 'lost'])
+    },
+    { ...TIERED, 'local.retention.bytes': '1', 'segment.ms': '1000' },
+  ),
+
+  'A repeat of an event whose record is deleted causes a warning': world(async (it, cluster) => {
+    await expectAll(it, 'stored', 'a#deleted', 'b#kept')
+    await trim(cluster, topicIn(cluster, TOPIC), 1)
+    await expectAll(it, 'duplicate', 'a#deleted', 'b#kept')
+    assert.deepEqual(
+      cluster.logged(NO_RECORD).map(({ fields }) => fields['id']),
+      ['a#deleted'],
+    )
+  }),
 
   'An event of a lost disk is stored again': () =>
     SimCluster.run({ hasHttp: true }, async (cluster) => {

@@ -62,8 +62,11 @@ export class EventFilter {
     this.#deps = deps
   }
 
-  /** Serves an offer. `admit` runs in the turn of the decision, and may throw. */
-  async offer(offer: Offer, admit: () => void): Promise<Verdicts> {
+  /**
+   * Serves an offer. `admit` runs in the turn of the decision, and may throw. The record at the
+   * offset `lost` does not count.
+   */
+  async offer(offer: Offer, admit: () => void, lost = -1): Promise<Verdicts> {
     const { clock } = this.#deps.ports
     const names = offer.events.map(nameOf)
     const untilMs = clock.monotonicMs() + WAIT_MS
@@ -78,7 +81,8 @@ export class EventFilter {
     const indexes = new Map<string, number>()
     const fresh: Event[] = []
     const places = offer.events.map((event, at) => {
-      const known = this.identities.find(event.identity, nowMs)
+      const found = this.identities.find(event.identity, nowMs)
+      const known = found === lost ? null : found
       if (known !== null || offer.isSearch) return { known, index: -1, isDuplicate: known !== null }
       const name = names[at] as string
       const isDuplicate = indexes.has(name)

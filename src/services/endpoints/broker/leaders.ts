@@ -17,6 +17,7 @@ import { MAY_REPEAT, type Event } from '../core/record.ts'
 import { MEMORY_SETTING } from '../settings.ts'
 import { EventFilter, notLeading } from './filter.ts'
 import type { Offer, Verdicts } from './methods.ts'
+import { findMissing } from './original.ts'
 
 /** The pause between two looks for checkpoints that are due. */
 const ROUND_MS = 1_000
@@ -24,6 +25,16 @@ const ROUND_MS = 1_000
 const LEAVE_MS = 2_000
 /** A table takes at most this share of the memory, so that little is forgotten at once. */
 const TABLE_SHARE = 1 / 16
+
+type Place = Verdicts['places'][number]
+
+/** Names an event in the log. */
+function fieldsOf({ topic, index: partition }: Partition, { headers }: Event): object {
+  const text = (bytes?: Uint8Array | null): string =>
+    new TextDecoder().decode(bytes?.subarray(0, 200))
+  const label = (name: string): string => text(headers.find(({ key }) => text(key) === name)?.value)
+  return { topic, partition, id: label('event-id'), type: label('event-type') }
+}
 
 /** The leaders' side of one broker. */
 export class EventLeaders {
@@ -33,7 +44,7 @@ export class EventLeaders {
   readonly #bytesMax: number
   readonly #forgotten: Counter
   readonly #lookalikes: Counter
-  readonly #lookalikeLines = new LogLimiter({ linesMax: 1_000 })
+  readonly #repeatLines = new LogLimiter({ linesMax: 1_000 })
   readonly #warnings = new LogLimiter({ linesMax: 10 })
   readonly #failures: FailureLog
 
@@ -88,23 +99,39 @@ export class EventLeaders {
       this.#filters.set(leader, (filter = new EventFilter(this.#broker, leader, identities)))
     }
     const verdicts = await filter.offer(offer, admit)
-    for (const [at, { isDuplicate, offset }] of verdicts.places.entries()) {
-      const event = offer.events[at] as Event
-      if (isDuplicate && filter.identities.hasOtherLabel(event.identity))
-        this.#reportLookalike(leader, offset, event)
-    }
-    return verdicts
+    if (!verdicts.places.some(({ isDuplicate }) => isDuplicate)) return verdicts
+    const places = await Promise.all(
+      verdicts.places.map((place, at) =>
+        this.#confirm(filter, { ...offer, events: [offer.events[at] as Event] }, place, admit),
+      ),
+    )
+    return { ...verdicts, places }
   }
 
-  /** The sender may have meant another event. */
-  #reportLookalike({ topic, index: partition }: Partition, offset: number, event: Event): void {
+  /** Stores a repeat whose record is lost. Reports one that the sender may have meant as news. */
+  async #confirm(
+    filter: EventFilter,
+    single: Offer,
+    place: Place,
+    admit: () => void,
+  ): Promise<Place> {
+    if (!place.isDuplicate) return place
+    const [{ leader }, { offset }, event] = [filter, place, single.events[0] as Event]
+    const fields = { ...fieldsOf(leader, event), offset }
+    const { isLost = false, why } = (await findMissing(this.#broker, leader, offset)) ?? {}
     const { clock, telemetry } = this.#broker.ports
-    const text = (bytes?: Uint8Array | null) => new TextDecoder().decode(bytes?.subarray(0, 200))
-    const label = (name: string) => text(event.headers.find(({ key }) => text(key) === name)?.value)
-    const fields = { topic, partition, offset, id: label('event-id'), type: label('event-type') }
+    const admits = (text = ''): boolean =>
+      this.#repeatLines.admits(clock.monotonicMs(), text + JSON.stringify(fields))
+    if (isLost) {
+      if (admits(why)) telemetry.log('warn', MAY_REPEAT, { ...fields, why })
+      return (await filter.offer(single, admit, offset)).places[0] as Place
+    }
+    if (why !== undefined && admits(why))
+      telemetry.log('warn', 'webhook repeats an event whose record is missing', { ...fields, why })
+    if (!filter.identities.hasOtherLabel(event.identity)) return place
     this.#lookalikes.value++
-    if (this.#lookalikeLines.admits(clock.monotonicMs(), JSON.stringify(fields)))
-      telemetry.log('warn', 'webhook differs from its first delivery', fields)
+    if (admits()) telemetry.log('warn', 'webhook differs from its first delivery', fields)
+    return place
   }
 
   /** Saves all events, because their records may be gone before the next leader reads them. */

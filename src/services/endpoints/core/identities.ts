@@ -90,10 +90,10 @@ export class Identities {
     return false
   }
 
-  /** Notes an event, unless it is known or has expired. `isNew` saves the search of all tables. */
+  /** Notes an event's latest record, unless it has expired. `isNew` saves a search. */
   add({ identity, offset, storedMs }: Sighting, nowMs: number, isNew = false): void {
     if (storedMs + REMEMBERED_MS <= nowMs) return
-    if (!isNew && this.find(identity, nowMs) !== null) return
+    if (!isNew && (this.find(identity, nowMs) ?? -1) >= offset) return
     const table = this.#withRoom()
     const slot = table.slotOf(this.#words, this.#hash(identity))
     if (table.seconds[slot] === 0) table.count++
