@@ -48,8 +48,8 @@ export interface StoredPush extends PushDefinition {
   readonly cleared: Places
   /** The ids of the latest additions to `lost`, which a leader repeats after a timeout. */
   readonly additions?: readonly string[]
-  /** A record that a user has given up. It becomes a dead job, until the next replay. */
-  readonly skipped?: Skipped | null
+  /** The records that users have given up. Each becomes a dead job, until a replay after that. */
+  readonly skipped?: readonly Skipped[]
   /** Why the author's login has ended. It stays so even if that user is admitted again. */
   readonly ended: string | null
 }

@@ -47,6 +47,18 @@ test.each<[string, string, (cluster: SimCluster) => unknown]>([
   }),
 )
 
+test('A skip that waits for its record outlasts other skips and replays', () =>
+  pushing({ ordered: true }, async (cluster, hook) => {
+    hook.answer = () => LATER
+    await add(cluster, 'k0', 'k1', 'k2', 'k3')
+    for (const offset of [1, 2]) await ask(cluster, 'resume', { skip: { partition: 0, offset } })
+    for (const from of ['dead', 'start'] as const) await ask(cluster, 'replay', { from })
+    hook.answer = () => 200
+    await ask(cluster, 'resume')
+    const { deadJobs } = await untilPush(cluster, ({ lagRecords }) => lagRecords === 0)
+    expect([deadJobs, hook.accepted]).toEqual([2, ['k0', 'k3']])
+  }))
+
 test.each([410, 503])('A user can give up a record that always gets %i', (status) =>
   pushing({ ordered: true }, async (cluster, hook) => {
     const skip = { partition: 0, offset: 1 }

@@ -53,8 +53,8 @@ export interface Plan {
   readonly options: PushOptions
   readonly pacer: Pacer
   readonly retryId: string
-  /** The record that becomes a dead job without another attempt. */
-  readonly skipped: Pick<Job, 'partition' | 'offset'> | null | undefined
+  /** The records that become dead jobs without another attempt. */
+  readonly skipped: readonly Pick<Job, 'partition' | 'offset'>[]
   /** Hears of each attempt. */
   readonly onAttempt: (
     attempt: PushAttempt,
@@ -244,7 +244,9 @@ export class Courier {
     for (const record of records) {
       const line = lineOf(record, options)
       if (!wanted.has(record)) this.#settle([record], { action: 'acknowledge' })
-      else if (record.offset === skipped?.offset && record.partition === skipped.partition)
+      else if (
+        skipped.some((at) => at.offset === record.offset && at.partition === record.partition)
+      )
         this.#settle([record], { action: 'reject', error: 'A user has skipped it' })
       else if (line !== null && this.#lines.has(line))
         this.#settle([record], { action: 'defer', delayMs: HELD_KEY_MS })

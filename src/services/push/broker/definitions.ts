@@ -18,7 +18,7 @@ import type { PushChange, PushChanged, PushRequest } from '../ports/pushes.ts'
 import type { PushDeps } from './context.ts'
 import type { CourierDeps } from './courier.ts'
 import { placeNotes } from './place-notes.ts'
-import { deadTopicOf, offsetsAt, startOf } from './progress.ts'
+import { deadTopicOf, offsetsAt, pendingSkips, startOf } from './progress.ts'
 import { endOf, lackOf, obstacleNotes, reuseOf, secretOf, shown, standbyOf } from './standing.ts'
 import type { Secret } from './standing.ts'
 import { expected, runTask } from './tasks.ts'
@@ -26,6 +26,7 @@ import { expected, runTask } from './tasks.ts'
 /** Dependencies of the changes. */
 export type DefinitionDeps = Omit<CourierDeps, 'memory'>
 
+const SKIPS_MAX = 32
 const NOWHERE = { topicId: '', offsets: [] }
 /** The logins whose end brokers see. Others may rest on an auth file, even that of a gateway. */
 const SEEN = /^(none|mTLS|PLAIN|SCRAM-.+|OAUTHBEARER)$/
@@ -193,7 +194,11 @@ export async function resume(
     const at = { topicId, partition: skip.partition }
     if (!partitions.has(at.partition) || skip.offset >= (await deps.log.bounds(at)).end)
       throw invalid(`The topic ${push.topic} has no such record.`)
-    next.skipped = { ...at, offset: skip.offset }
+    // A replayed job looks settled, so a skip stays for as long as there is room.
+    const { skipped = [] } = push
+    const kept = skipped.length < SKIPS_MAX ? skipped : await pendingSkips(deps, push)
+    if (kept.length >= SKIPS_MAX) throw invalid(`${SKIPS_MAX} skips still wait for their records.`)
+    next.skipped = [...kept, { ...at, offset: skip.offset }]
   }
   const notes = obstacleNotes(deps, next, secretOf(deps.member.image(), push.name))
   return hurried(deps, { ...(await store(deps, next)), notes })

@@ -8,13 +8,13 @@ import { isHeld } from '../../../cluster/holds.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { isCopy, roleOf, withoutGap } from '../../../cluster/links/state.ts'
 import { PUSH_GROUPS, bothLost, firstOf, offsetIn, pushOf } from '../../../cluster/pushes.ts'
-import type { Lost, PushUpdate, StoredPush } from '../../../cluster/pushes.ts'
+import type { Lost, PushUpdate, Skipped, StoredPush } from '../../../cluster/pushes.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import { maxTimestamp, nextOffset, recordCount } from '../../../record/header.ts'
 import { spansGap } from '../../../tier/bucket/offset-gap.ts'
 import { archiveSize } from '../../../tier/manifest/manifest.ts'
 import type { Gone } from '../../queues/broker/leader/context.ts'
-import { deadJobsTopic } from '../../queues/broker/leader/dead-jobs.ts'
+import { deadJobsTopic, unsettled } from '../../queues/broker/leader/dead-jobs.ts'
 import type { Range } from '../../queues/core/spans.ts'
 import { isDone } from '../../queues/core/state/archive.ts'
 import { Step, type StateResult } from '../../queues/core/state/shard.ts'
@@ -89,6 +89,21 @@ export async function step(
   const { code } = result
   if (code === ErrorCode.NONE || code === ErrorCode.GROUP_ID_NOT_FOUND) return result
   throw new KafkaError(code, `The progress of the push is unavailable: ${errorName(code)}`)
+}
+
+/** Returns the skips whose records the push has not settled yet. */
+export async function pendingSkips(
+  { member, queueStates }: PushDeps,
+  push: StoredPush,
+): Promise<Skipped[]> {
+  const pending: Skipped[] = []
+  for (const { offset: from, ...at } of push.skipped ?? []) {
+    if (member.image().topicById(at.topicId) === undefined) continue
+    const key = { ...at, groupId: queueOf(push).group }
+    const open = await unsettled(queueStates, key, { from, to: from + 1 })
+    if (open.length > 0) pending.push({ ...at, offset: from })
+  }
+  return pending
 }
 
 /** Counts the lost offsets of a range that are not cleared. A restore's gap hides that. */

@@ -135,7 +135,7 @@ export class Run {
       const pausing = this.#store(push, { paused: kind }).catch(expected)
       this.#deps.supervisor.watch('pause a push', pausing)
     }
-    const skipped = push.skipped?.topicId === topic?.id ? push.skipped : null
+    const skipped = (push.skipped ?? []).filter(({ topicId }) => topicId === topic?.id)
     this.#courier.follow({ ...routeOf(image, push, secret), pacer, onAttempt, skipped })
   }
 

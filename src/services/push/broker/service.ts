@@ -23,7 +23,7 @@ import { post } from './courier.ts'
 import { alter, create, remove, resume, store, topicOf } from './definitions.ts'
 import type { DefinitionDeps } from './definitions.ts'
 import { Owner } from './owner.ts'
-import { offsetsAt, queueOf, storeLosses } from './progress.ts'
+import { offsetsAt, pendingSkips, queueOf, storeLosses } from './progress.ts'
 import { replay } from './replay.ts'
 import { unmeasured } from './run.ts'
 import { obstacleOf, routeOf, secretOf, standbyOf } from './standing.ts'
@@ -172,8 +172,8 @@ export class PushService {
       case 'replay': {
         const standby = standbyOf(image, push.topic)
         if (standby !== null) throw new KafkaError(ErrorCode.POLICY_VIOLATION, `${standby}.`)
-        if (push.skipped) {
-          await store(deps, { ...push, skipped: null })
+        if (push.skipped?.length) {
+          await store(deps, { ...push, skipped: await pendingSkips(deps, push) })
           await deps.log.fresh.catchUp()
         }
         if (request.from === 'dead') return { records: await deps.queues.retryDead(queue) }
