@@ -50,6 +50,20 @@ test(
   }),
 )
 
+test.each(['create', 'replay'] as const)('Compaction counts if it begins after a %s', (action) =>
+  withTopic({ ...COMPACTED, 'cleanup.policy': 'delete' }, async (cluster, hook) => {
+    if (action === 'replay') await ask(cluster, 'create')
+    await write(cluster, 'a', 'a', 'a')
+    hook.answer = () => 410
+    await ask(cluster, action, { from: 'start' })
+    await configure(cluster, 'orders', 'cleanup.policy', 'compact')
+    await write(cluster, 'a', 'b', 'c')
+    hook.answer = () => 200
+    await ask(cluster, 'resume')
+    expect((await drained(cluster)).lost).toBe(3)
+  })(),
+)
+
 test("Compaction counts also beside a failover's gap", () =>
   regions(SMALL, async (east, west) => {
     const hook = new Hook(east)

@@ -171,8 +171,8 @@ export async function create(
   if (request.dryRun === true) return { push: shown(push), changes, notes }
   const place = { name, from: first, continues: inherits && from === undefined }
   const start = { topicId: topic.id, offsets: await startOf(deps, topic, place) }
-  const past =
-    first === 'end' ? NOWHERE : { ...start, offsets: await offsetsAt(deps, topic, 'end') }
+  const hasPast = isCompacting && first !== 'end'
+  const past = hasPast ? { ...start, offsets: await offsetsAt(deps, topic, 'end') } : NOWHERE
   if (image.topicByName(OFFSETS_TOPIC) === undefined) {
     await creator.createOne(OFFSETS_TOPIC)
     await log.fresh.catchUp()

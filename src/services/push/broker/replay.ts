@@ -77,7 +77,9 @@ export async function replay(
     const { startOffset } = await step(deps, Step.SUMMARY, { ...at, name })
     return Math.max(startOffset, offsetIn(push.past, at))
   })
-  await store(deps, { ...push, past: { topicId: topic.id, offsets: past } })
+  // The losses omit only what the note has told of.
+  const omits = deps.settings.topic(topic.configs).isCompacting
+  await store(deps, omits ? { ...push, past: { topicId: topic.id, offsets: past } } : push)
   await begin(deps, push, topic)
   const counts = await eachPartition(topic, async (at) => {
     const end = offsets[at.partition] ?? 0
