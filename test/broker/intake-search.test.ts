@@ -22,8 +22,14 @@ const gap = (baseOffset: number, end: number): Uint8Array =>
   build([], { baseOffset, lastOffsetDelta: end - baseOffset - 1 })
 
 /** Returns the offset of the batch of producer 7, and the warnings. */
-async function search(...stored: Uint8Array[]): Promise<[number | undefined, unknown[]]> {
-  const bounds = { start: 0, end: header.nextOffset(stored.at(-1) as Uint8Array, 0) }
+const search = (...stored: Uint8Array[]) => searchFrom({ start: 0, from: 0 }, ...stored)
+
+/** `from` is the first record that is as new as the sought batch. */
+async function searchFrom(
+  { start, from }: { start: number; from: number },
+  ...stored: Uint8Array[]
+): Promise<[number | undefined, unknown[]]> {
+  const bounds = { start, end: header.nextOffset(stored.at(-1) as Uint8Array, 0) }
   const warnings: unknown[] = []
   const deps: IntakeSearchDeps = {
     clock: createClock(),
@@ -31,9 +37,10 @@ async function search(...stored: Uint8Array[]): Promise<[number | undefined, unk
     telemetry: { log: (_level, _message, fields) => void warnings.push(fields?.['reason']) },
     merger: { isMerged: () => false },
     isRestamped: () => false,
+    isCompacted: () => true,
     log: {
       bounds: () => Promise.resolve(bounds),
-      offsetAt: () => Promise.resolve(0),
+      offsetAt: () => Promise.resolve(from),
       read(_, { from }) {
         const batch = stored.find((one) => header.nextOffset(one, 0) > from) as Uint8Array
         const nextOffset = header.nextOffset(batch, 0)
@@ -76,4 +83,14 @@ it('findAppended() warns if compaction may have removed a forgotten batch', asyn
   expect(await search(batchAt(50_000, 8))).toEqual([undefined, [warning]])
   expect(await search(batchAt(50_000, 7))).toEqual([50_000, []])
   expect(await search(batchAt(50, 8))).toEqual([undefined, []])
+})
+
+it('findAppended() warns if the records just before its search are gone', async () => {
+  const [from, last] = [50_000, batchAt(50_000, 8)]
+  const warned = (cause: string) => [undefined, [expect.stringContaining(cause) as unknown]]
+  expect(await searchFrom({ start: 0, from }, batchAt(0, 9), last)).toEqual(warned('Compaction'))
+  expect(await searchFrom({ start: from, from }, last)).toEqual(warned('Retention'))
+  expect(await searchFrom({ start: 0, from }, batchAt(from - 1, 9), last)).toEqual([undefined, []])
+  const afterGap = [batchAt(0, 9), batchAt(GAP_END, 8)]
+  expect(await searchFrom({ start: 0, from: GAP_END }, ...afterGap)).toEqual([undefined, []])
 })

@@ -27,7 +27,8 @@ import { drainsTopic, hasPeers } from './membership.ts'
 const searchCode = lazy(() => import('./intake-search.ts'))
 
 /** Dependencies of IntakeDrains. */
-export interface IntakeDrainsDeps extends IntakeRouterDeps, Pick<IntakeSearchDeps, 'isRestamped'> {
+export interface IntakeDrainsDeps
+  extends IntakeRouterDeps, Pick<IntakeSearchDeps, 'isRestamped' | 'isCompacted'> {
   readonly log: IntakeRouterDeps['log'] & IntakeSearchDeps['log']
   readonly stores: readonly ClaimedStore[]
   readonly clock: Clock

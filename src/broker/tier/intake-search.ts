@@ -10,7 +10,7 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import { UNCOMMITTED, type Appended, type Bounds } from '../../ports/upstream.ts'
 import { compareBatch } from '../../record/compare.ts'
 import * as header from '../../record/header.ts'
-import { spansGap } from '../../tier/bucket/offset-gap.ts'
+import { GAP_OFFSETS_MIN, spansGap } from '../../tier/bucket/offset-gap.ts'
 import { isTransient } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
@@ -28,6 +28,8 @@ export interface IntakeSearchDeps {
   readonly merger: { readonly isMerged: (batchView: Uint8Array) => boolean }
   /** Whether the topic has `LogAppendTime`. */
   isRestamped(topicId: string): boolean
+  /** Whether its `cleanup.policy` includes `compact`. */
+  isCompacted(topicId: string): boolean
 }
 
 /** A batch with very old timestamps would otherwise have a whole log read. Gaps do not count. */
@@ -38,6 +40,8 @@ const REMEMBERED_OFFSETS = PRODUCERS_MAX / 2
 const SKEW_MS = 60_000
 /** A partition without a leader must not hold up the drains of other topics. */
 const LEADER_WAIT_MS = 1_000
+
+const COMPACTED = 'Compaction has removed some of the records'
 
 type Found = Map<IntakeBatch, Appended>
 
@@ -98,14 +102,29 @@ class Search {
         await this.#scan(end - OFFSETS_MAX, end)
         return `Only the newest ${OFFSETS_MAX} offsets were searched`
       }
+      if (this.#offsets > Math.max(this.#records, REMEMBERED_OFFSETS)) return COMPACTED
+      // A search by time passes over removed records. A round offset begins a log or ends a gap.
+      if (from % GAP_OFFSETS_MIN === 0) return null
+      if (from <= start) return 'Retention has removed the earlier records'
+      return (await this.#isCompactedAway(from - 1)) ? COMPACTED : null
     } catch (error) {
       if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
       // Damage or an unreachable archive must not hold up the intake for ever.
       if (this.#at >= localStart && isTransient(error) && !isDamage(error)) throw error
       return error.message
     }
-    const mayBeGone = this.#offsets > Math.max(this.#records, REMEMBERED_OFFSETS)
-    return mayBeGone ? 'Compaction has removed some of the records' : null
+  }
+
+  /** Whether the batch at an offset is gone. One that has lost its newest record may be sought. */
+  async #isCompactedAway(at: number): Promise<boolean> {
+    if (!this.#deps.isCompacted(this.#target.topicId)) return false
+    let isThere = false
+    this.#at = at
+    await visitBatches(this.#deps, this.#target, at, (batchView) => {
+      isThere ||= header.baseOffset(batchView, 0) <= at && header.recordCount(batchView, 0) > 0
+      this.#match(batchView)
+    })
+    return !isThere
   }
 
   /** Searches `[from, to)`. Returns false if it stops at OFFSETS_MAX. */

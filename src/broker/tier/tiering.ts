@@ -6,6 +6,7 @@ import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { NO_CONFIGS } from '../../cluster/image.ts'
 import { rewindsOf } from '../../cluster/rewinds.ts'
 import type { Settings } from '../../config/settings.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
 import { sleep, within } from '../../flow/backoff.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
@@ -275,6 +276,8 @@ export class Tiering {
     )
     this.#scrubber.start()
     const { crypto } = this.#ports
+    const settingsOf = (id: string): TopicSettings =>
+      this.#settings.topic(member.image().topicById(id)?.configs ?? NO_CONFIGS)
     this.#intake = new IntakeDrains(
       {
         clock,
@@ -287,9 +290,8 @@ export class Tiering {
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,
         member,
-        isRestamped: (id) =>
-          this.#settings.topic(member.image().topicById(id)?.configs ?? NO_CONFIGS)
-            .timestampType === 'LogAppendTime',
+        isRestamped: (id) => settingsOf(id).timestampType === 'LogAppendTime',
+        isCompacted: (id) => settingsOf(id).isCompacting,
       },
       { everyMs: values.intakeCheckMs, receiptsMs: values.intakeReceiptsMs },
     )
