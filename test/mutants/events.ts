@@ -15,7 +15,7 @@ const SEND = 'routes/send'
 
 /** The mutants of the simulation, by name. */
 export const EVENT_MUTANTS: Readonly<Record<string, Mutant>> = {
-  'event-ignores-copy-in-flight': bug(FILTER, 'this.#inFlight.set(name, landed)', 'void landed'),
+  'event-ignores-copy-in-flight': bug(FILTER, 'this.#inFlight.set(name, flight)', 'void flight'),
   'event-ignores-copy-in-batch': bug(FILTER, 'indexes.has(name)'),
   'leader-skips-log-after-checkpoint': bug(RECALL, 'while (to < end)', 'while (false)'),
   'leader-skips-checkpointed-events': bug(RECALL, 'of own.sightings', 'of []'),
@@ -86,6 +86,11 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'true',
   ),
   'event-overtakes-intake': rare('An event does not overtake', SERVICE, 'tiering?.mayBeBehind'),
+  'intake-passes-late-copy': rare(
+    'The intake keeps its order',
+    FILTER,
+    'copy?.isFromIntake === false',
+  ),
   'event-overtakes-own-intake': rare(
     'An event follows its gateway',
     'routes/store',

@@ -80,10 +80,10 @@ const leaderOf = (cluster: SimCluster): number =>
   cluster.running[0]?.broker.member.image().topicByName(TOPIC)?.partitions.get(0)?.leader ?? -1
 
 /** Gives an event straight to the leader of a topic with one partition. */
-async function offer({ broker }: Machine, name: string): Promise<Verdicts> {
+async function offer({ broker }: Machine, name: string, isFromIntake = false): Promise<Verdicts> {
   const topicId = broker.member.image().topicByName(TOPIC)?.id ?? ''
   const events = [{ identity: identityOf(name), key: null, value: null, headers: [] }]
-  const terms = { partition: 0, partitions: 1, isSearch: false, isFromIntake: false }
+  const terms = { partition: 0, partitions: 1, isSearch: false, isFromIntake }
   return (await broker.events.service()).leaders.offer({ ...terms, topicId, events })
 }
 
@@ -447,6 +447,19 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.deepEqual([...named].sort(), places.sort())
     assert.ok(places.some((place) => place.startsWith('"partition":1')))
   }),
+
+  'The intake keeps its order while a late copy of an event is uploaded': world(
+    async (it, cluster) => {
+      await expectAll(it, 'stored', 'first')
+      const machine = cluster.machine(1)
+      const late = offer(machine, 'a')
+      await cluster.sleep(1)
+      const drained = ['a', 'b', 'c'].map((name) => offer(machine, name, true))
+      const offsets = (await Promise.all([late, ...drained])).map(({ places }) => places[0]?.offset)
+      assert.deepEqual(offsets, [1, 1, 2, 3])
+    },
+    { 'storage.mode': 'bucket' },
+  ),
 
   'An event does not overtake one of its key in the intake': world(async (it, cluster) => {
     const [one, other] = [it.standalone(), it.standalone()]

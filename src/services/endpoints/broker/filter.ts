@@ -5,10 +5,11 @@
 //   it is in the log or on its way there.
 //
 // Appends overlap, and only a copy of an event in flight waits for that event's outcome. If an
-// outcome is unknown, all wait until the log has shown it.
+// outcome is unknown, all wait until the log has shown it. All wait too if the intake meets a
+// gateway's own copy, which may still be uploading: the intake's later events would pass that.
 //
 //   behind ──the log's end is committed and read──▶ current
-//   current ──an unknown outcome, or new rules of the topic──▶ behind
+//   current ──an unknown outcome, such a copy, or new rules of the topic──▶ behind
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
@@ -49,8 +50,8 @@ export class EventFilter {
   readonly #deps: EventDeps
   /** The time of the newest event that was stored with each number of partitions. */
   readonly #layouts = new Map<number, number>()
-  /** For each event in flight, resolves once its outcome has been noted. */
-  readonly #inFlight = new Map<string, Promise<unknown>>()
+  /** The events in flight. `landed` resolves once the outcome has been noted. */
+  readonly #inFlight = new Map<string, { landed: Promise<unknown>; isFromIntake: boolean }>()
   /** The rules for which the filter is current. A link may have appended under others. */
   #rules: Partition['rules'] | null = null
   #catchingUp: Promise<void> | null = null
@@ -70,7 +71,8 @@ export class EventFilter {
     const { clock } = this.#deps.ports
     const names = offer.events.map(nameOf)
     const untilMs = clock.monotonicMs() + WAIT_MS
-    for (let wait = this.#obstacle(names); wait !== undefined; wait = this.#obstacle(names)) {
+    const obstacle = (): Promise<unknown> | undefined => this.#obstacle(names, offer.isFromIntake)
+    for (let wait = obstacle(); wait !== undefined; wait = obstacle()) {
       await within(clock, untilMs - clock.monotonicMs(), wait)
       if (clock.monotonicMs() >= untilMs)
         throw new OperatingError('retry', 'The leader is still reading earlier events: retry')
@@ -107,16 +109,18 @@ export class EventFilter {
   }
 
   /** Returns what must end before the events can be judged. */
-  #obstacle(names: readonly string[]): Promise<unknown> | undefined {
+  #obstacle(names: readonly string[], isFromIntake = false): Promise<unknown> | undefined {
     if (!this.recall.isLeading) throw notLeading()
+    const copy = this.#inFlight.get(names.find((name) => this.#inFlight.has(name)) ?? '')
+    if (isFromIntake && copy?.isFromIntake === false) this.#rules = null
     if (this.#rules !== this.leader.rules || this.#catchingUp !== null)
       return (this.#catchingUp ??= this.#catchUp().finally(() => (this.#catchingUp = null)))
-    return this.#inFlight.get(names.find((name) => this.#inFlight.has(name)) ?? '')
+    return copy?.landed
   }
 
   async #catchUp(): Promise<void> {
     const { leader } = this
-    await Promise.all(this.#inFlight.values())
+    await Promise.all(Array.from(this.#inFlight.values(), ({ landed }) => landed))
     const { rules } = leader
     const deadlineMs = this.#deps.ports.clock.monotonicMs() + APPEND_MAX_MS
     try {
@@ -156,10 +160,10 @@ export class EventFilter {
       },
     )
     const land = (): void => names.forEach((name) => this.#inFlight.delete(name))
-    const landed = storing.then(land, land)
+    const flight = { landed: storing.then(land, land), isFromIntake: offer.isFromIntake }
     for (const name of names) {
       assert(!this.#inFlight.has(name), 'An event is in flight once')
-      this.#inFlight.set(name, landed)
+      this.#inFlight.set(name, flight)
     }
     return storing
   }
