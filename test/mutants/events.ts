@@ -91,6 +91,12 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     FILTER,
     'copy?.isFromIntake === false',
   ),
+  'event-overtakes-silently': rare(
+    'An event that overtakes',
+    SEND,
+    'inbox && trailOf',
+    'false && trailOf',
+  ),
   'event-overtakes-own-intake': rare(
     'An event follows its gateway',
     'routes/store',

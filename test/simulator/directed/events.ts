@@ -91,18 +91,22 @@ type Fault = 'fail' | 'hang'
 
 interface Faulty {
   readonly deliver: Deliver
-  readonly faults: { isIsolated?: boolean; delayMs?: number; list?: Fault; put?: Fault }
+  readonly faults: { isIsolated?: boolean; delayMs?: number; list?: Fault; put?: Fault | number }
+  /** The gateway's log. */
+  readonly lines: string[]
 }
 
 /** A gateway that can lose its brokers, or the intake. */
 function faulty(it: Gateways): Faulty {
   const [faults, store] = [{} as Faulty['faults'], it.stage.store()]
   const failing = (name: 'list' | 'put', key: string): Promise<never> | undefined => {
-    if (faults[name] === undefined || !key.startsWith('intake/')) return undefined
+    if (typeof faults[name] !== 'string' || !key.startsWith('intake/')) return undefined
     if (faults[name] === 'hang') return new Promise(() => undefined)
     return Promise.reject(new OperatingError('retry', 'The store is busy'))
   }
+  const lines: string[] = []
   const deliver = it.standalone({
+    log: (_, text) => void lines.push(text),
     async fetch(...call) {
       if (faults.isIsolated) throw new Error('ECONNREFUSED')
       if (faults.delayMs !== undefined) await it.cluster.sleep(faults.delayMs)
@@ -111,15 +115,18 @@ function faulty(it: Gateways): Faulty {
     store: {
       ...wrapped(store),
       list: (options) => failing('list', options.prefix) ?? store.list(options),
-      put: (...call) => failing('put', call[0]) ?? store.put(...call),
+      async put(...call) {
+        if (typeof faults.put === 'number') await it.cluster.sleep(faults.put)
+        return failing('put', call[0]) ?? store.put(...call)
+      },
     },
   })
-  return { deliver, faults }
+  return { deliver, faults, lines }
 }
 
 /** Stores `k:0`, and leaves `k:1` in the intake just after the broker has looked there. */
 async function leaveOne(it: Gateways): Promise<Faulty> {
-  const { deliver, faults } = faulty(it)
+  const { deliver, faults, lines } = faulty(it)
   await it.cluster.sleep(31_000)
   await deliver('k:0')
   faults.isIsolated = true
@@ -127,7 +134,7 @@ async function leaveOne(it: Gateways): Promise<Faulty> {
   faults.isIsolated = false
   await it.cluster.sleep(1500)
   assert.equal(it.cluster.bucket.keys('intake/').length, 1)
-  return { deliver, faults }
+  return { deliver, faults, lines }
 }
 
 /** The scenarios. */
@@ -519,6 +526,18 @@ export const EVENT_SCENARIOS: Scenarios = {
     Object.assign(faults, { list: 'fail', put: 'fail', delayMs: 1700 })
     assert.partialDeepStrictEqual(await deliver('k:late'), { mayOvertake: true })
   }),
+
+  'An event that overtakes causes a warning, even if the intake responds first': world(
+    async (it, cluster) => {
+      const { deliver, faults, lines } = await leaveOne(it)
+      Object.assign(faults, { put: 1100, delayMs: 300 })
+      assert.equal(outcomeOf(await deliver('k:2')), 'intake')
+      await cluster.sleep(1000)
+      await it.drained()
+      assert.deepEqual(await it.events(), ['k:0', 'k:2', 'k:1'])
+      assert.match(lines.join(), /overtake/)
+    },
+  ),
 
   'Events leave a slow intake after an outage': world(
     async (it, cluster) => {

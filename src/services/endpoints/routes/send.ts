@@ -13,6 +13,7 @@ import { unsignedOf } from '../../../../edge/upstream/responses.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../base/errors.ts'
 import { withRetries, within } from '../../../flow/backoff.ts'
+import { LogLimiter } from '../../../flow/log-limiter.ts'
 import type { AppendPlace } from '../../../ports/upstream.ts'
 import { recordCount } from '../../../record/header.ts'
 import type { IntakeStore } from '../../../tier/intake/inbox.ts'
@@ -28,6 +29,7 @@ interface Trail {
   /** The gateway's last receipt, or null once that is known to be drained. */
   receipt?: string | null
   readonly following: Following
+  readonly warnings: LogLimiter
 }
 
 /** The place of an event. It may lie before those of earlier events that are in the intake. */
@@ -37,7 +39,7 @@ const TRAILS = new WeakMap<IntakeStore, Map<string, Trail>>()
 
 function trailOf(inbox: IntakeStore, topic: string): Trail {
   const trails = TRAILS.get(inbox) ?? new Map<string, Trail>()
-  const trail = trails.get(topic) ?? { following: new Following() }
+  const trail = trails.get(topic) ?? { following: new Following(), warnings: new LogLimiter() }
   TRAILS.set(inbox, trails.set(topic, trail))
   return trail
 }
@@ -92,13 +94,20 @@ export async function sendInOrder(
   return sendNow(deps, to, batch)
 }
 
-/** Like `sendNow`, for events that earlier ones in the intake should have preceded. */
-export const overtake = async (
+/**
+ * Like `sendNow`, for events that earlier ones in the intake should have preceded. It warns first,
+ * because a broker may store them although its response is late or lost.
+ */
+export async function overtake(
   deps: GatewayDeps,
   to: AppendPlace,
   batch: Uint8Array,
-): Promise<readonly SentEvent[]> =>
-  (await sendNow(deps, to, batch)).map((place) => ({ ...place, mayOvertake: true }))
+): Promise<readonly SentEvent[]> {
+  const [{ inbox, clock }, { topic }] = [deps, to]
+  if (inbox && trailOf(inbox, topic).warnings.admits(clock.monotonicMs()))
+    deps.log?.('warn', 'webhooks overtake the intake', { topic })
+  return (await sendNow(deps, to, batch)).map((place) => ({ ...place, mayOvertake: true }))
+}
 
 /** Returns the place of each event. Throws like `Upstream.append`, or a 503 for old brokers. */
 async function sendNow(
