@@ -94,14 +94,16 @@ export class TieredUpstream implements Upstream {
 
   topics(options: Call = {}): Promise<readonly TopicInfo[]> {
     const call = withDefaultDeadline(options, this.#clock.monotonicMs())
-    return this.#withFallback(this.#brokers.topics(call), call, () => this.#archived.topics(call))
+    const asked = this.#brokers.topics(this.#brokersShare(call))
+    return this.#withFallback(asked, call, () => this.#archived.topics(call))
   }
 
   async topic(name: string, options: Call = {}): Promise<TopicInfo | null> {
     const readMs = this.#clock.monotonicMs()
     const call = withDefaultDeadline(options, readMs)
     let confirmedMs = this.#clock.wallMs()
-    const topic = await this.#withFallback(this.#brokers.topic(name, call), call, async (cause) => {
+    const asked = this.#brokers.topic(name, this.#brokersShare(call))
+    const topic = await this.#withFallback(asked, call, async (cause) => {
       const known = this.#names.get(name)
       confirmedMs = known?.confirmedMs ?? -Infinity
       const found = await this.#topicWithoutBrokers(name, known, call)

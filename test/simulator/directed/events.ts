@@ -607,6 +607,18 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.deepEqual(await it.events(), ['a'])
   }),
 
+  'An event reaches the intake of a new gateway, however many brokers hang': world(
+    async (it, cluster) => {
+      await cluster.sleep(60_000)
+      const deliver = it.standalone({
+        brokers: names(9, 'http://hung'),
+        fetch: (_, { signal }) =>
+          new Promise((_, reject) => signal?.addEventListener('abort', () => reject(new Error()))),
+      })
+      assert.equal(outcomeOf(await deliver('a')), 'intake')
+    },
+  ),
+
   'An event that its topic would reject is not acknowledged': world(
     async (it, cluster) => {
       await cluster.sleep(3000)
