@@ -15,7 +15,7 @@ const SEND = 'routes/send'
 
 /** The mutants of the simulation, by name. */
 export const EVENT_MUTANTS: Readonly<Record<string, Mutant>> = {
-  'event-ignores-copy-in-flight': bug(FILTER, 'this.#inFlight.set(name, landed)', 'void landed'),
+  'event-ignores-copy-in-flight': bug(FILTER, 'this.#inFlight.set(name, flight)', 'void flight'),
   'event-ignores-copy-in-batch': bug(FILTER, 'indexes.has(name)'),
   'leader-skips-log-after-checkpoint': bug(RECALL, 'while (to < end)', 'while (false)'),
   'leader-skips-checkpointed-events': bug(RECALL, 'of own.sightings', 'of []'),
@@ -86,6 +86,17 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'true',
   ),
   'event-overtakes-intake': rare('An event does not overtake', SERVICE, 'tiering?.mayBeBehind'),
+  'intake-passes-late-copy': rare(
+    'The intake keeps its order',
+    FILTER,
+    'copy?.isFromIntake === false',
+  ),
+  'event-overtakes-silently': rare(
+    'An event that overtakes',
+    SEND,
+    'inbox && trailOf',
+    'false && trailOf',
+  ),
   'event-overtakes-own-intake': rare(
     'An event follows its gateway',
     'routes/store',
@@ -123,6 +134,18 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'events-ignore-level': rare('A cluster below level 5', SERVICE, 'image.isAlone', 'true'),
   'checkpoint-outlives-loss': rare('An event of a lost disk', RECALL, 'rewinds, gaps,', 'rewinds,'),
+  'event-outlives-skip': rare(
+    'An event whose record an operator',
+    'broker/leaders',
+    'if (isLost)',
+    'if (false)',
+  ),
+  'lost-record-hides-its-successor': rare(
+    'An event whose record an operator',
+    'core/identities',
+    '?? -1) >= offset',
+    '?? -1) >= 0',
+  ),
   'checkpoint-outlives-lossy-failover': rare(
     'An event that an available topic loses',
     RECALL,

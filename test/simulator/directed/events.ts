@@ -2,11 +2,16 @@
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError, OperatingError } from '../../../src/base/errors.ts'
+import { offset } from '../../../src/base/units.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { Leader } from '../../../src/replication/leader.ts'
 import type { Verdicts } from '../../../src/services/endpoints/broker/methods.ts'
 import { partitionOf, recordOf } from '../../../src/services/endpoints/core/record.ts'
-import { end, link, regions, reverse, sever } from '../../services/links/regions.ts'
+import { headKey } from '../../../src/tier/keys.ts'
+import { decodeHead } from '../../../src/tier/manifest/head.ts'
+import { LostRecords } from '../../../src/tier/repair/skip.ts'
+import { trim } from '../../services/links/actions.ts'
+import { end, link, regions, reverse, sever, topicIn } from '../../services/links/regions.ts'
 import { wrapped } from '../../support/stores.ts'
 import { SimCluster, type SimClusterOptions } from '../cluster.ts'
 import { Gateways, TOPIC, identityOf, outcomeOf, type Deliver } from '../events/fixture.ts'
@@ -21,6 +26,7 @@ type Values = Record<string, string>
 
 const DAY_MS = 86_400_000
 const WARNING = 'repeated events may be stored again'
+const NO_RECORD = 'webhook repeats an event whose record is missing'
 const SETTINGS = {
   'store.url': 's3://bucket',
   'log.retention.check.interval.ms': '500',
@@ -74,10 +80,10 @@ const leaderOf = (cluster: SimCluster): number =>
   cluster.running[0]?.broker.member.image().topicByName(TOPIC)?.partitions.get(0)?.leader ?? -1
 
 /** Gives an event straight to the leader of a topic with one partition. */
-async function offer({ broker }: Machine, name: string): Promise<Verdicts> {
+async function offer({ broker }: Machine, name: string, isFromIntake = false): Promise<Verdicts> {
   const topicId = broker.member.image().topicByName(TOPIC)?.id ?? ''
   const events = [{ identity: identityOf(name), key: null, value: null, headers: [] }]
-  const terms = { partition: 0, partitions: 1, isSearch: false, isFromIntake: false }
+  const terms = { partition: 0, partitions: 1, isSearch: false, isFromIntake }
   return (await broker.events.service()).leaders.offer({ ...terms, topicId, events })
 }
 
@@ -85,18 +91,22 @@ type Fault = 'fail' | 'hang'
 
 interface Faulty {
   readonly deliver: Deliver
-  readonly faults: { isIsolated?: boolean; delayMs?: number; list?: Fault; put?: Fault }
+  readonly faults: { isIsolated?: boolean; delayMs?: number; list?: Fault; put?: Fault | number }
+  /** The gateway's log. */
+  readonly lines: string[]
 }
 
 /** A gateway that can lose its brokers, or the intake. */
 function faulty(it: Gateways): Faulty {
   const [faults, store] = [{} as Faulty['faults'], it.stage.store()]
   const failing = (name: 'list' | 'put', key: string): Promise<never> | undefined => {
-    if (faults[name] === undefined || !key.startsWith('intake/')) return undefined
+    if (typeof faults[name] !== 'string' || !key.startsWith('intake/')) return undefined
     if (faults[name] === 'hang') return new Promise(() => undefined)
     return Promise.reject(new OperatingError('retry', 'The store is busy'))
   }
+  const lines: string[] = []
   const deliver = it.standalone({
+    log: (_, text) => void lines.push(text),
     async fetch(...call) {
       if (faults.isIsolated) throw new Error('ECONNREFUSED')
       if (faults.delayMs !== undefined) await it.cluster.sleep(faults.delayMs)
@@ -105,15 +115,18 @@ function faulty(it: Gateways): Faulty {
     store: {
       ...wrapped(store),
       list: (options) => failing('list', options.prefix) ?? store.list(options),
-      put: (...call) => failing('put', call[0]) ?? store.put(...call),
+      async put(...call) {
+        if (typeof faults.put === 'number') await it.cluster.sleep(faults.put)
+        return failing('put', call[0]) ?? store.put(...call)
+      },
     },
   })
-  return { deliver, faults }
+  return { deliver, faults, lines }
 }
 
 /** Stores `k:0`, and leaves `k:1` in the intake just after the broker has looked there. */
 async function leaveOne(it: Gateways): Promise<Faulty> {
-  const { deliver, faults } = faulty(it)
+  const { deliver, faults, lines } = faulty(it)
   await it.cluster.sleep(31_000)
   await deliver('k:0')
   faults.isIsolated = true
@@ -121,7 +134,7 @@ async function leaveOne(it: Gateways): Promise<Faulty> {
   faults.isIsolated = false
   await it.cluster.sleep(1500)
   assert.equal(it.cluster.bucket.keys('intake/').length, 1)
-  return { deliver, faults }
+  return { deliver, faults, lines }
 }
 
 /** The scenarios. */
@@ -442,6 +455,19 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.ok(places.some((place) => place.startsWith('"partition":1')))
   }),
 
+  'The intake keeps its order while a late copy of an event is uploaded': world(
+    async (it, cluster) => {
+      await expectAll(it, 'stored', 'first')
+      const machine = cluster.machine(1)
+      const late = offer(machine, 'a')
+      await cluster.sleep(1)
+      const drained = ['a', 'b', 'c'].map((name) => offer(machine, name, true))
+      const offsets = (await Promise.all([late, ...drained])).map(({ places }) => places[0]?.offset)
+      assert.deepEqual(offsets, [1, 1, 2, 3])
+    },
+    { 'storage.mode': 'bucket' },
+  ),
+
   'An event does not overtake one of its key in the intake': world(async (it, cluster) => {
     const [one, other] = [it.standalone(), it.standalone()]
     await cluster.sleep(3000)
@@ -500,6 +526,18 @@ export const EVENT_SCENARIOS: Scenarios = {
     Object.assign(faults, { list: 'fail', put: 'fail', delayMs: 1700 })
     assert.partialDeepStrictEqual(await deliver('k:late'), { mayOvertake: true })
   }),
+
+  'An event that overtakes causes a warning, even if the intake responds first': world(
+    async (it, cluster) => {
+      const { deliver, faults, lines } = await leaveOne(it)
+      Object.assign(faults, { put: 1100, delayMs: 300 })
+      assert.equal(outcomeOf(await deliver('k:2')), 'intake')
+      await cluster.sleep(1000)
+      await it.drained()
+      assert.deepEqual(await it.events(), ['k:0', 'k:2', 'k:1'])
+      assert.match(lines.join(), /overtake/)
+    },
+  ),
 
   'Events leave a slow intake after an outage': world(
     async (it, cluster) => {
@@ -569,6 +607,18 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.deepEqual(await it.events(), ['a'])
   }),
 
+  'An event reaches the intake of a new gateway, however many brokers hang': world(
+    async (it, cluster) => {
+      await cluster.sleep(60_000)
+      const deliver = it.standalone({
+        brokers: names(9, 'http://hung'),
+        fetch: (_, { signal }) =>
+          new Promise((_, reject) => signal?.addEventListener('abort', () => reject(new Error()))),
+      })
+      assert.equal(outcomeOf(await deliver('a')), 'intake')
+    },
+  ),
+
   'An event that its topic would reject is not acknowledged': world(
     async (it, cluster) => {
       await cluster.sleep(3000)
@@ -634,6 +684,42 @@ export const EVENT_SCENARIOS: Scenarios = {
     assert.deepEqual(await it.deliver('kept', 'lost'), ['duplicate', 'stored'])
     assert.deepEqual(cluster.logged(WARNING), [])
   }, TIERED),
+
+  'An event whose record an operator has skipped is stored again': world(
+    async (it, cluster) => {
+      for (const event of ['lost', 'kept', 'last']) {
+        await expectAll(it, 'stored', event)
+        await cluster.sleep(12_000)
+      }
+      await restart(cluster)
+      cluster.bucket.lose(cluster.bucket.keys('').find((key) => key.endsWith('.seg')) ?? '')
+      await expectAll(it, 'duplicate', 'lost', 'kept')
+      assert.equal(cluster.logged(NO_RECORD).length, 1)
+      const head = cluster.bucket.peek(headKey({ ...topicIn(cluster, TOPIC), partition: 0 }))
+      const ports = { ...TOOLS, store: cluster.bucket.connect() }
+      const lost = new LostRecords(ports, decodeHead(TOOLS.crypto, head ?? new Uint8Array()))
+      for await (const one of lost.find({ from: offset(0), to: offset(3) }, () => undefined))
+        await lost.skip(one)
+      await cluster.sleep(60_000)
+      const copies = await Promise.all(['new', 'lost', 'kept', 'lost'].map(it.builtIn()))
+      assert.deepEqual(copies.map(outcomeOf), ['stored', 'stored', 'duplicate', 'duplicate'])
+      assert.match(String(cluster.logged(WARNING)[0]?.fields['why']), /first record is lost/)
+      await restart(cluster)
+      await expectAll(it, 'duplicate', 'lost')
+      assert.deepEqual(await it.events(), ['kept', 'last', 'new', 'lost'])
+    },
+    { ...TIERED, 'local.retention.bytes': '1', 'segment.ms': '1000' },
+  ),
+
+  'A repeat of an event whose record is deleted causes a warning': world(async (it, cluster) => {
+    await expectAll(it, 'stored', 'a#deleted', 'b#kept')
+    await trim(cluster, topicIn(cluster, TOPIC), 1)
+    await expectAll(it, 'duplicate', 'a#deleted', 'b#kept')
+    assert.deepEqual(
+      cluster.logged(NO_RECORD).map(({ fields }) => fields['id']),
+      ['a#deleted'],
+    )
+  }),
 
   'An event of a lost disk is stored again': () =>
     SimCluster.run({ hasHttp: true }, async (cluster) => {

@@ -8,13 +8,13 @@ import { isHeld } from '../../../cluster/holds.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { isCopy, roleOf, withoutGap } from '../../../cluster/links/state.ts'
 import { PUSH_GROUPS, bothLost, firstOf, offsetIn, pushOf } from '../../../cluster/pushes.ts'
-import type { Lost, PushUpdate, StoredPush } from '../../../cluster/pushes.ts'
+import type { Lost, PushUpdate, Skipped, StoredPush } from '../../../cluster/pushes.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import { maxTimestamp, nextOffset, recordCount } from '../../../record/header.ts'
 import { spansGap } from '../../../tier/bucket/offset-gap.ts'
 import { archiveSize } from '../../../tier/manifest/manifest.ts'
 import type { Gone } from '../../queues/broker/leader/context.ts'
-import { deadJobsTopic } from '../../queues/broker/leader/dead-jobs.ts'
+import { deadJobsTopic, unsettled } from '../../queues/broker/leader/dead-jobs.ts'
 import type { Range } from '../../queues/core/spans.ts'
 import { isDone } from '../../queues/core/state/archive.ts'
 import { Step, type StateResult } from '../../queues/core/state/shard.ts'
@@ -91,6 +91,21 @@ export async function step(
   throw new KafkaError(code, `The progress of the push is unavailable: ${errorName(code)}`)
 }
 
+/** Returns the skips whose records the push has not settled yet. */
+export async function pendingSkips(
+  { member, queueStates }: PushDeps,
+  push: StoredPush,
+): Promise<Skipped[]> {
+  const pending: Skipped[] = []
+  for (const { offset: from, ...at } of push.skipped ?? []) {
+    if (member.image().topicById(at.topicId) === undefined) continue
+    const key = { ...at, groupId: queueOf(push).group }
+    const open = await unsettled(queueStates, key, { from, to: from + 1 })
+    if (open.length > 0) pending.push({ ...at, offset: from })
+  }
+  return pending
+}
+
 /** Counts the lost offsets of a range that are not cleared. A restore's gap hides that. */
 export function lostIn(image: ClusterImage, push: StoredPush, at: Target, run: Range): Lost {
   const from = Math.max(run.from, offsetIn(push.cleared, at))
@@ -137,26 +152,6 @@ export const offsetsAt = (
     if (typeof from === 'string') return from === 'start' ? start : end
     return Math.min(Math.max(from.offset, start), end)
   })
-
-/** Returns a note if records at or after an offset or a time may have been deleted. */
-export async function deletionNotes(
-  deps: PushDeps,
-  topic: TopicImage,
-  from: PushFrom,
-): Promise<string[]> {
-  if (typeof from === 'string') return []
-  const offsets = await offsetsAt(deps, topic, from)
-  const places = (await offsetsAt(deps, topic, 'start')).flatMap((start, partition) => {
-    // The times of deleted records are unknown.
-    const asked = 'offset' in from ? from.offset : Math.max(0, (offsets[partition] ?? 0) - 1)
-    return asked < start ? `${topic.name}-${partition} before offset ${start}` : []
-  })
-  const [first] = places
-  if (first === undefined) return []
-  const others =
-    places.length > 1 ? `, and those of ${places.length - 1} more of its partitions,` : ''
-  return [`The records of ${first}${others} are deleted, so the push starts after them`]
-}
 
 /** Serves the task `pin`. */
 export async function pin(deps: PushDeps, at: Target & { end: number }): Promise<number> {
