@@ -3,8 +3,8 @@
 import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
-import type { NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
-import { callerOf, may } from '../auth/guard.ts'
+import type { Call, NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
+import { callerOf, gatewayOf, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
@@ -16,6 +16,7 @@ import type { Route } from '../route.ts'
 import { NEW_TOPIC, TOPIC } from '../schemas.ts'
 import { checkTopicName, unknownTopic } from '../topic-cache.ts'
 import type { TopicCache } from '../topic-cache.ts'
+import { changeBy } from '../upstream/relay.ts'
 
 /** Maximum size of a topic definition. */
 const BODY_BYTES_MAX = 256 * 1024
@@ -94,7 +95,7 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
         const options = { compression: deps.compression, bodyBytesMax: BODY_BYTES_MAX }
         const requested = parseNewTopic(name, await readBody(context, options))
         topics.invalidate(name)
-        const { topic, isNew } = await ensureTopic(upstream, requested)
+        const { topic, isNew } = await ensureTopic(upstream, requested, changeBy(context))
         if (isNew)
           await callerOf(context)?.changed(`Topic:${name}`, `created ${JSON.stringify(requested)}`)
         else requireMatch(requireVisible(context, topic, requested), requested)
@@ -110,9 +111,8 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
       responses: { 204: { description: 'The topic was deleted' } },
       handle: async (context) => {
         const name = nameOf(context)
-        const caller = callerOf(context)
-        await upstream.deleteTopic(name, { identity: caller?.identity }, context.req.query('id'))
-        await caller?.changed(`Topic:${name}`, 'deleted')
+        await upstream.deleteTopic(name, changeBy(context), context.req.query('id'))
+        await callerOf(context)?.changed(`Topic:${name}`, 'deleted')
         topics.invalidate(name)
         return context.body(null, 204)
       },
@@ -123,7 +123,8 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
 function toJson(context: Context, topic: TopicInfo): object {
   const { id, name, partitions, replicas, placement } = topic
   const { isLinked, originalId, retryId, formerIds, readOnly, rewinds } = topic
-  const settings = may(context, 'settings', name) ? topic.settings : {}
+  // A gateway hides the settings from its user itself.
+  const settings = gatewayOf(context) || may(context, 'settings', name) ? topic.settings : {}
   const linked = { isLinked, originalId, retryId, formerIds, readOnly, rewinds }
   return { id, name, partitions, replicas, settings, placement, ...linked }
 }
@@ -140,11 +141,12 @@ function requireVisible(context: Context, topic: TopicInfo, requested?: NewTopic
 async function ensureTopic(
   upstream: Upstream,
   requested: NewTopicInfo,
+  call: Call,
 ): Promise<{ topic: TopicInfo; isNew: boolean }> {
   const existing = await upstream.topic(requested.name)
   if (existing !== null) return { topic: existing, isNew: false }
   try {
-    return { topic: await upstream.createTopic(requested), isNew: true }
+    return { topic: await upstream.createTopic(requested, call), isNew: true }
   } catch (error) {
     const lostRace = error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS
     const winner = lostRace ? await upstream.topic(requested.name) : null

@@ -59,7 +59,7 @@ export interface BrokerRequest {
   readonly path: string
   readonly type?: string
   /** Extra headers, by lower-case name. */
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Readonly<Record<string, string>> | undefined
   /** Whether to return as soon as the headers arrive and stream the body. */
   readonly isStreaming?: boolean
   readonly body?: Uint8Array | string

@@ -69,6 +69,7 @@ export class HttpUpstream implements Upstream {
       path: topicPath(name),
       type: JSON_TYPE,
       body: JSON.stringify(wanted),
+      headers: call.headers,
       call,
     })
     if (response.status === 201) return topicOf(jsonOf(response), true)
@@ -77,7 +78,12 @@ export class HttpUpstream implements Upstream {
 
   async deleteTopic(name: string, call: Call = {}, id?: string): Promise<void> {
     const query = id === undefined ? '' : `?id=${encodeURIComponent(id)}`
-    await this.#brokers.send({ method: 'DELETE', path: topicPath(name) + query, call })
+    await this.#brokers.send({
+      method: 'DELETE',
+      path: topicPath(name) + query,
+      headers: call.headers,
+      call,
+    })
   }
 
   async append(to: AppendPlace, batch: Uint8Array, call: Call = {}): Promise<Appended> {

@@ -5,7 +5,7 @@
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
-import type { Upstream } from '../../src/ports/upstream.ts'
+import type { Call, Upstream } from '../../src/ports/upstream.ts'
 import { ON_BEHALF_OF, callerOf } from '../auth/guard.ts'
 import { covers, grantText, parseGrant, type Grant } from '../auth/permissions.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
@@ -114,6 +114,12 @@ function assertionOf(context: Context, pattern?: string): Record<string, string>
   }
   return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
 }
+
+/** Names the user of a change, so that a broker can judge her again when it gets to the change. */
+export const changeBy = (context: Context): Call => ({
+  by: callerOf(context),
+  headers: assertionOf(context),
+})
 
 /** Names the user to a broker that checks the rights itself. An open broker gets the grants. */
 export function identityHeaders(context: Context): Record<string, string> {

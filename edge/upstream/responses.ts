@@ -23,6 +23,7 @@ const CODES: Readonly<Record<string, number>> = {
   'topic-differs': ErrorCode.TOPIC_ALREADY_EXISTS,
   'too-large': ErrorCode.MESSAGE_TOO_LARGE,
   forbidden: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+  unauthenticated: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
 }
 
 const UNTRUSTED =

@@ -43,8 +43,17 @@ export interface Call {
   readonly isolation?: IsolationLevel
   /** A `read` for a copy. Only a broker knows which records need the header of their origin. */
   readonly marksOrigins?: boolean
-  /** The client of `deleteTopic`. A broker deletes nothing after its login has ended. */
-  readonly identity?: AdminCaller['identity'] | undefined
+  /** The client of a change of a topic. A broker audits a timeout through `changed`. */
+  readonly by?: (Requester & { changed(resource: string, text: string): Promise<void> }) | undefined
+  /** Names that client to a broker in another process. */
+  readonly headers?: Readonly<Record<string, string>>
+}
+
+/** The client behind a change of the metadata, which must not outlast its login or its rights. */
+export interface Requester {
+  readonly identity: AdminCaller['identity']
+  /** Throws if the broker's present metadata denies a right that the request has used. */
+  readonly verify?: (() => void) | undefined
 }
 
 /** A read position in a topic whose id may still be unknown. Use a new object per request. */
@@ -231,6 +240,7 @@ export interface Upstream {
     name: string,
     settings: NewTopicInfo['settings'],
     expected?: TopicCondition,
+    call?: Call,
   ): Promise<void>
   /**
    * Appends one record batch (magic 2). The caller must not modify `batch` until the promise

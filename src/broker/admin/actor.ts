@@ -7,14 +7,13 @@ import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import { guardedBroker } from '../../cluster/security/policies.ts'
-import { authorOf, demandAuthor } from '../../cluster/security/revoked.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
+import type { Requester } from '../../ports/upstream.ts'
 import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
 import type { Denial, Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
-import type { Identity } from '../../security/identity.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
 import type { TransactionService } from '../../services/transactions/broker/service.ts'
@@ -38,7 +37,7 @@ export interface AdminDeps {
   readonly settings: Settings
   readonly controller: ControllerApi
   /** See `ClusterMember.controllerFor`. */
-  readonly controllerFor: (identity: Identity) => ControllerApi
+  readonly controllerFor: (by: Requester) => ControllerApi
   readonly audit: Audit
   readonly authentication: Authentication
   readonly partitions: Partitions
@@ -48,7 +47,7 @@ export interface AdminDeps {
   readonly transactions: { service(): Promise<TransactionService> }
   readonly balancer: Pick<Balancer, 'rebalance'>
   /** Goes on with the buckets that are ahead of the disks. */
-  readonly adopt: (isDryRun: boolean) => Promise<readonly Outcome[]>
+  readonly adopt: (isDryRun: boolean, controller: ControllerApi) => Promise<readonly Outcome[]>
   /** Lists the placeholders of a partition whose records no store has. */
   readonly findLosses: (query: LossQuery | null | undefined) => Promise<LossReport>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
@@ -97,22 +96,6 @@ export function demandGuarded({ access, image }: Actor<'image'>): void {
   if (id === undefined) return
   const text = `This broker lacks authorizer.class.name. Send the request to broker ${id}.`
   throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, text)
-}
-
-/** Catches up with the metadata, and throws if that has ended the login of the request. */
-export async function catchUpAs(
-  { identity }: Rights,
-  {
-    member,
-    log,
-  }: {
-    readonly member: { image(): ClusterImage }
-    readonly log: { readonly fresh: { catchUp(): Promise<void> } }
-  },
-): Promise<void> {
-  const author = authorOf(member.image().security, identity)
-  await log.fresh.catchUp()
-  demandAuthor(member.image().security, author)
 }
 
 /** Returns the result of a refused resource, or null if there is no denial. */

@@ -16,6 +16,7 @@ import type { AdminDeps } from './actor.ts'
 import { ClusterAdmin } from './cluster.ts'
 import { PartitionAdmin } from './partitions.ts'
 import { QuotaAdmin } from './quotas.ts'
+import { remembering } from './requester.ts'
 import { SettingAdmin } from './settings.ts'
 import { TokenAdmin } from './tokens.ts'
 import { TopicAdmin } from './topics.ts'
@@ -37,9 +38,10 @@ export interface Admin {
   readonly cluster: ClusterAdmin
 }
 
-/** Returns the Admin of one request. `access` names the principal and the audited action. */
-export function adminFor(deps: AdminDeps, access: Rights): Admin {
-  const actor = { ...deps, access, controller: deps.controllerFor(access.identity) }
+/** Returns the Admin of one request. `rights` names the principal and the audited action. */
+export function adminFor(deps: AdminDeps, rights: Rights): Admin {
+  const access = remembering(rights)
+  const actor = { ...deps, access, controller: deps.controllerFor(access) }
   return {
     topics: new TopicAdmin(actor),
     partitions: new PartitionAdmin(actor),

@@ -47,14 +47,14 @@ const act = async (
       return { moves: await controller.replaceBroker({ from: brokerId, to: replacementId }) }
     case ClusterAction.REBALANCE:
     case ClusterAction.PLAN_REBALANCE:
-      return balancer.rebalance(action === ClusterAction.PLAN_REBALANCE)
+      return balancer.rebalance(action === ClusterAction.PLAN_REBALANCE, controller)
     case ClusterAction.SET_REPLICATION_FACTOR:
       return { moves: await controller.setReplicationFactor(topic, replicationFactor) }
     case ClusterAction.ACCEPT_LOSS:
       return { outcomes: await controller.acceptLoss(request.partitions) }
     case ClusterAction.ADOPT:
     case ClusterAction.PLAN_ADOPTION:
-      return { outcomes: await adopt(action === ClusterAction.PLAN_ADOPTION) }
+      return { outcomes: await adopt(action === ClusterAction.PLAN_ADOPTION, controller) }
     case ClusterAction.FIND_LOSSES:
       return { losses: await findLosses(request.losses) }
     default:

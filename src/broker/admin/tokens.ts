@@ -104,7 +104,7 @@ export class TokenAdmin {
       (principals.owner === requester ? ownError : ownerError()) ??
       (renewers.length > RENEWERS_MAX ? ErrorCode.INVALID_REQUEST : null) ??
       principalsError(renewers) ??
-      (await tokens.create(access.identity, principals, lifetimeMs))
+      (await tokens.create(access, principals, lifetimeMs))
     const [tokenId, code, maxTimestampMs] =
       typeof token === 'number' ? ['', token, -1] : [token.tokenId, ErrorCode.NONE, token.maxMs]
     const content = { owner: owner.principalName, renewers, maxTimestampMs }

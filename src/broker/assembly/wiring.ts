@@ -7,9 +7,8 @@ import { weaknessesOf } from '../../cluster/security/policies.ts'
 import { brokerPolicy } from '../../config/security/authorization.ts'
 import type { AdminRoutes } from '../../ports/admin/routes.ts'
 import type { Address } from '../../ports/network.ts'
-import type { Upstream } from '../../ports/upstream.ts'
+import type { Requester, Upstream } from '../../ports/upstream.ts'
 import type { Rights } from '../../security/acl/guard.ts'
-import type { Identity } from '../../security/identity.ts'
 import { NO_AUDIT } from '../../security/audit/audit-event.ts'
 import {
   endpointService,
@@ -99,8 +98,7 @@ export async function wire(
   const guarded = (api: ControllerApi): ControllerApi =>
     guardedController(core, api, (change) => contextRefusal({ ...core, log, schemas }, change))
   const controller = guarded(member.controller)
-  const controllerFor = (identity: Identity): ControllerApi =>
-    guarded(member.controllerFor(identity))
+  const controllerFor = (by: Requester): ControllerApi => guarded(member.controllerFor(by))
   const image = (): ClusterImage => member.image()
   const background = (name: string, work: Promise<unknown>): void => supervisor.watch(name, work)
 
@@ -178,14 +176,8 @@ export async function wire(
     log,
     peers,
     clock,
-    admin: (identity) =>
-      upstreamAdmin({
-        controller: identity ? controllerFor(identity) : controller,
-        settings,
-        image,
-        telemetry,
-      }),
-    controller,
+    admin: (api) => upstreamAdmin({ controller: api, settings, image, telemetry }),
+    controllerFor: (by) => (by ? controllerFor(by) : controller),
     creator,
     groups,
     image,

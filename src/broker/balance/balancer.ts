@@ -3,6 +3,7 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { inSlices } from '../../base/slices.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { Move } from '../../cluster/decide/moves/assignments.ts'
 import { decidePlan } from '../../cluster/decide/moves/rebalance.ts'
 import { imageWith } from '../../cluster/decision.ts'
@@ -111,16 +112,17 @@ export class Balancer {
   /** Serves `cluster rebalance`. It starts the moves unless `validateOnly`. Throws KafkaError. */
   async rebalance(
     validateOnly: boolean,
+    controller: ControllerApi = this.#deps.member.controller,
   ): Promise<{ readonly moves: readonly Move[]; readonly preview: BalancePreview }> {
-    const { member, settings } = this.#deps
+    const { settings } = this.#deps
     const measured = await this.measure()
     if (measured.unmeasured.length > 0) {
       // The controller may be an older broker too, and every release has this call.
-      const moves = await member.controller.rebalance(validateOnly, settings.broker.balanceExcluded)
+      const moves = await controller.rebalance(validateOnly, settings.broker.balanceExcluded)
       return { moves, preview: previewOf({ ...measured, reports: new Map() }, moves) }
     }
     const { planned, reasons } = await this.plan(measured, UNLIMITED)
-    const moves = validateOnly ? planned : await member.controller.startMoves(planned, false)
+    const moves = validateOnly ? planned : await controller.startMoves(planned, false)
     return { moves, preview: previewOf(measured, moves, reasons) }
   }
 

@@ -11,6 +11,7 @@ import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
 import { partitionKey } from '../../base/partition-key.ts'
 import { MiB, offset } from '../../base/units.ts'
+import type { ControllerApi } from '../../cluster/controller-api.ts'
 import { storesAhead, type Adopted } from '../../cluster/decide/history.ts'
 import { mayHavePlaceholders } from '../../cluster/decide/storage-mode.ts'
 import { OK, errorOutcome, type Outcome } from '../../cluster/decision.ts'
@@ -53,7 +54,11 @@ const archivedTopics = ({ member, settings }: Shared): TopicImage[] =>
   [...member.image().allTopics()].filter(({ configs }) => settings.topic(configs).isArchiving)
 
 /** Returns what an adoption does. If an outcome has an error, or in a dry run, nothing changes. */
-export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[]> {
+export async function adopt(
+  broker: Shared,
+  isDryRun: boolean,
+  controller: ControllerApi,
+): Promise<Outcome[]> {
   const { member, tiering, log } = broker
   // The claim may be in its backoff, and so not know yet. A store that does not respond is skipped.
   await Promise.allSettled(Array.from(tiering?.histories.values() ?? [], (one) => one.check()))
@@ -65,9 +70,9 @@ export async function adopt(broker: Shared, isDryRun: boolean): Promise<Outcome[
   const tables = (await tiering?.planTables(ahead, replaced)) ?? []
   for (const { message } of tables) if (message !== null) outcomes.push({ ...OK, message })
   if (isDryRun || outcomes.some(({ code }) => code !== ErrorCode.NONE)) return outcomes
-  for (const change of holds.changes) await member.controller.alterHold(change)
+  for (const change of holds.changes) await controller.alterHold(change)
   for (const table of tables) await table.commit()
-  if (items.length + ahead.length > 0) await member.controller.adoptArchives(items)
+  if (items.length + ahead.length > 0) await controller.adoptArchives(items)
   for (const name of ahead)
     await (tiering?.histories.get(name)?.adopt() ?? noteAhead(member, name, false))
   return outcomes

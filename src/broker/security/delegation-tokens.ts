@@ -71,7 +71,7 @@ export class DelegationTokens {
 
   /** Stores a new token. Returns it, or an error code. */
   async create(
-    by: Identity,
+    by: Requester,
     principals: Pick<StoredToken, 'owner' | 'requester' | 'renewers'>,
     lifetimeMs: number,
   ): Promise<StoredToken | number> {
@@ -102,11 +102,12 @@ export class DelegationTokens {
   }
 
   async #setExpiry(
-    { identity, action }: Requester,
+    by: Requester,
     hmac: Uint8Array,
     periodMs: number,
     asOwner = false,
   ): Promise<TokenOutcome> {
+    const { identity, action } = by
     const { audit, clock, member, hashing, security } = this.#deps
     const refusal = this.refusal(identity)
     if (refusal !== null) return { code: refusal, expiryMs: -1 }
@@ -116,7 +117,7 @@ export class DelegationTokens {
     const nowMs = Math.floor(clock.wallMs())
     const { tokenId, owner } = token
     const change = { tokenId, principal: asOwner ? owner : identity.principal, nowMs, periodMs }
-    const result = await orKafkaError(member.controllerFor(identity).setTokenExpiry(change))
+    const result = await orKafkaError(member.controllerFor(by).setTokenExpiry(change))
     const { code } = result
     const expiryMs = result instanceof KafkaError ? -1 : result.expiryMs
     const event = { identity, action, resource: `DelegationToken:${tokenId}` }

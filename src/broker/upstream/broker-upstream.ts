@@ -31,14 +31,16 @@ import type {
 } from '../../ports/upstream.ts'
 import { AUDIT_TOPIC } from '../../security/audit/audit-event.ts'
 import { Groups, type GroupsDeps } from '../../services/groups/broker/upstream.ts'
+import { resultsOf } from '../admin/actor.ts'
 import type { TopicAdmin } from '../admin/topics.ts'
 import { replacedTopic, unknownTopic } from '../cluster-log/partition-lookup.ts'
 import type { Waits } from '../cluster-log/waits.ts'
 
 /** Dependencies of BrokerUpstream. */
 export interface BrokerUpstreamDeps extends GroupsDeps {
-  admin(identity?: Call['identity']): TopicAdmin
-  readonly controller: Pick<ControllerApi, 'alterConfigs'>
+  admin(controller: ControllerApi): TopicAdmin
+  /** See `ClusterMember.controllerFor`. Without a client, the broker acts for itself. */
+  controllerFor(by: Call['by']): ControllerApi
   settings(): BrokerSettings
   /** Returns the non-default settings that topics inherit from the broker. */
   inherited(): TopicInfo['settings']
@@ -89,14 +91,14 @@ export class BrokerUpstream implements Upstream {
     return info === null || image.isAlone ? info : { ...info, placement: placementOf(image, info) }
   }
 
-  async createTopic(topic: NewTopicInfo, { signal }: Call = {}): Promise<TopicInfo> {
+  async createTopic(topic: NewTopicInfo, { signal, by }: Call = {}): Promise<TopicInfo> {
     this.#waits.check(signal)
     const { name, partitions = -1, replicas = -1, settings } = topic
     rejectInternal(name)
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
     const spec = { name, partitions, replicas, assignments: [], configs }
-    const [created] = await this.#deps.admin().create([spec])
-    throwIfFailed(created)
+    const [created] = await this.#deps.admin(this.#deps.controllerFor(by)).create([spec])
+    await settle(created, by, name, `created ${JSON.stringify(topic)}`)
     const info = this.#info(name)
     if (info === null) throw unknownTopic()
     return info
@@ -121,10 +123,10 @@ export class BrokerUpstream implements Upstream {
     return this.#visible(name, call)
   }
 
-  async deleteTopic(name: string, { signal, identity }: Call = {}, id?: string): Promise<void> {
+  async deleteTopic(name: string, { signal, by }: Call = {}, id?: string): Promise<void> {
     this.#waits.check(signal)
     rejectInternal(name)
-    const admin = this.#deps.admin(identity)
+    const admin = this.#deps.admin(this.#deps.controllerFor(by))
     const text = 'Topics cannot be deleted here: see the setting delete.topic.enable'
     const disabled = errorOutcome(ErrorCode.TOPIC_DELETION_DISABLED, text)
     if (id !== undefined) {
@@ -135,22 +137,22 @@ export class BrokerUpstream implements Upstream {
     const topic = id === undefined ? { name, topicId: null } : { name: null, topicId: id }
     const [deleted] = await admin.delete([topic], disabled)
     if (deleted?.code === ErrorCode.UNKNOWN_TOPIC_ID) throw unknownTopic()
-    if (deleted?.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
-      throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, deleted.message ?? '')
-    throwIfFailed(deleted)
+    await settle(deleted, by, name, 'deleted')
   }
 
   async configureTopic(
     resourceName: string,
     settings: NewTopicInfo['settings'],
     expected: TopicCondition = {},
+    { by }: Call = {},
   ): Promise<void> {
     rejectInternal(resourceName)
     const operation = ConfigOperation.SET
     const steps = Object.entries(settings).map(([name, value]) => ({ name, value, operation }))
     const change = { resourceType: ResourceType.TOPIC, resourceName, steps, expected }
-    const [changed] = await this.#deps.controller.alterConfigs([change], false).catch(rethrow)
-    throwIfFailed(changed)
+    const deciding = this.#deps.controllerFor(by).alterConfigs([change], false)
+    const [changed] = await resultsOf(deciding, [change])
+    await settle(changed, by, resourceName, `changed ${JSON.stringify(settings)}`)
   }
 
   async append(to: AppendPlace, batch: Uint8Array, call?: Call): Promise<Appended> {
@@ -224,6 +226,20 @@ export function rejectInternal(name: string): void {
   if (!isHiddenTopic(name)) return
   const text = 'This name is reserved for an internal topic: choose another name'
   throw new KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, text)
+}
+
+/** Throws if a client's change has failed. Audits one that timed out, because it may still land. */
+async function settle(
+  outcome: Outcome | undefined,
+  by: Call['by'],
+  topic: string,
+  detail: string,
+): Promise<void> {
+  if (outcome?.code === ErrorCode.REQUEST_TIMED_OUT)
+    await by?.changed(`Topic:${topic}`, `REQUEST_TIMED_OUT ${detail}`)
+  if (outcome?.code === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
+    throw new KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, outcome.message ?? '')
+  throwIfFailed(outcome)
 }
 
 function throwIfFailed(outcome: Outcome | undefined): void {

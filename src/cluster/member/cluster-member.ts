@@ -18,7 +18,7 @@ import type { Cancel } from '../../ports/clock.ts'
 import type { Address } from '../../ports/network.ts'
 import { membership } from '../../raft/membership.ts'
 import { isSoleVoter } from '../../raft/quorum.ts'
-import type { Identity } from '../../security/identity.ts'
+import type { Requester } from '../../ports/upstream.ts'
 import type { ControllerApi } from '../controller-api.ts'
 import { Controller } from '../controller.ts'
 import { SUPPORTED_FEATURES, featureFault } from '../decide/features.ts'
@@ -130,10 +130,13 @@ export class ClusterMember {
     return this.#running.forwarder.api
   }
 
-  /** Like `controller`, for one request of a client. No change is decided after its login ends. */
-  controllerFor(identity: Identity): ControllerApi {
-    if (identity.mechanism === 'none') return this.controller
-    return this.#running.forwarder.apiFor(authorOf(this.image().security, identity))
+  /** Like `controller`, for one request of a client. No change outlasts its login or its rights. */
+  controllerFor(by: Requester): ControllerApi {
+    const { identity, verify } = by
+    const isKnown = identity.mechanism !== 'none'
+    if (!isKnown && verify === undefined) return this.controller
+    const author = isKnown ? authorOf(this.image().security, identity) : undefined
+    return this.#running.forwarder.apiFor({ author, verify: verify?.bind(by) })
   }
 
   /** Always the same object. Its epoch is -1 before registration. */

@@ -52,7 +52,7 @@ test('a repeated call whose author is revoked meanwhile has an unknown outcome',
     const [controller, via] = [controllerOf(cluster), followerOf(cluster)]
     await cluster.sleep(2000)
     const ann = { ...anonymousIdentity({ host: '', listener: '' }), principal: 'User:ann' }
-    const api = memberOf(via).controllerFor({ ...ann, mechanism: 'mTLS' })
+    const api = memberOf(via).controllerFor({ identity: { ...ann, mechanism: 'mTLS' } })
     const rules = { decoyKey: '', superUsers: [], mechanisms: [] }
     memberOf(controller).subscribe(() => controller.clock.turn(() => controller.kill()))
     await expect(

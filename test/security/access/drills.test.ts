@@ -31,7 +31,12 @@ test.each(SEEDS)('The cluster keeps one policy, seed %i', (seed) =>
 test.each([
   ['revocationDrill', 'cluster/security/revoked', 'if (serialOf(', 'if (false && serialOf('],
   ['lateRequestDrill', 'cluster/controller', 'demandAuthor(security, author)', 'void 0'],
-  ['lateChangeDrill', 'broker/admin/actor', 'demandAuthor(member.image().security, author)', ''],
+  [
+    'lateChangeDrill',
+    'broker/admin/requester',
+    'demandAuthor(member.image().security, author)',
+    '',
+  ],
   ['laggardDrill', 'cluster/member/forward/controller-service', 'if (!hasIt)', 'if (false)'],
   ['revocationDrill', 'cluster/security/credentials', '(rules.keepsAccess === false)', '(false)'],
   ['revocationDrill', 'cluster/security/revocations', '? BARRED', '? REFUSED'],

@@ -173,11 +173,12 @@ export const lateChangeDrill = (seed: number): Promise<void> =>
       const peers = await Promise.all(requests.map(() => logIn(cluster, listed('ann'), 3)))
       const from = anonymousIdentity({ host: '', listener: 'HTTP' })
       const identity = { ...from, principal: 'User:ann', mechanism: 'jwt' }
+      const by = { identity, changed: () => Promise.resolve() }
       cluster.isolate([3])
       await cluster.sleep(5000)
       succeeded(await admin.call(Api.alterAccess, { action: 'disconnect', subject: 'User:ann' }))
       const late = peers.map((peer, at) => requests[at]?.(peer).catch(String))
-      late.push(cluster.machine(3).broker.upstream.deleteTopic('web', { identity }).catch(String))
+      late.push(cluster.machine(3).broker.upstream.deleteTopic('web', { by }).catch(String))
       await cluster.sleep(100)
       cluster.heal()
       await Promise.all([...late, cluster.sleep(5000)])

@@ -32,7 +32,23 @@ export const isTransient = (error: unknown): boolean =>
 /** The limits of one attempt. */
 type Limits = Readonly<{ deadlineMs: number; signal: AbortSignal }>
 
+/** The client of a call. The controller judges its login, and this broker its rights. */
+interface Sender {
+  readonly author?: Author | undefined
+  readonly verify?: (() => void) | undefined
+}
+
 const timedOut = (text: string): KafkaError => new KafkaError(ErrorCode.REQUEST_TIMED_OUT, text)
+
+/** Runs `verify` before an attempt. After the first, its refusal counts like the controller's. */
+function judge(verify: () => void, attempt: number): void {
+  try {
+    verify()
+  } catch (error) {
+    if (attempt === 1) throw error
+    throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, asError(error).message)
+  }
+}
 
 /** Sends calls to the controller. */
 export class Forwarder {
@@ -49,16 +65,17 @@ export class Forwarder {
     this.api = this.apiFor()
   }
 
-  /** Returns the methods for a client. The controller refuses them once its login has ended. */
-  apiFor(author?: Author): ControllerApi {
+  /** Returns the methods for a client. They fail once its login or a right has ended. */
+  apiFor(sender: Sender = {}): ControllerApi {
     const methods = CONTROLLER_METHODS.map((name) => [
       name,
-      (...args: unknown[]) => this.#call(name, args, author),
+      (...args: unknown[]) => this.#call(name, args, sender),
     ])
     return Object.fromEntries(methods) as ControllerApi
   }
 
-  async #call(method: MethodName, args: readonly unknown[], author?: Author): Promise<unknown> {
+  async #call(method: MethodName, args: readonly unknown[], sender: Sender): Promise<unknown> {
+    const { author, verify } = sender
     const { peers, crypto, conditions, clock, options } = this.#context
     if (options.store.member === null) return this.#service.run(method, args, author)
     const { node } = this.#quorum
@@ -66,7 +83,12 @@ export class Forwarder {
     const id = crypto.uuid()
     let attempts = 0
     const result = await this.atController(async (controllerId, limits) => {
+      if (verify !== undefined) {
+        await this.#quorum.driver.read()
+        limits.signal.throwIfAborted()
+      }
       attempts += 1
+      if (verify !== undefined) judge(verify, attempts)
       if (controllerId === peers.selfId) return this.#service.run(method, args, author)
       const request = {
         id,
@@ -80,7 +102,7 @@ export class Forwarder {
         return decodeValues(body)[0]
       throw timedOut('The change is committed, but this broker has not received it')
     }).catch((error: unknown) => {
-      // An earlier attempt may have been committed before the login ended.
+      // An earlier attempt may have been committed before the access ended.
       const { CLUSTER_AUTHORIZATION_FAILED: ENDED } = ErrorCode
       const isUnknown = attempts > 1 && error instanceof KafkaError && error.code === ENDED
       throw isUnknown ? timedOut(`The change may be committed. ${error.message}`) : error

@@ -3,8 +3,9 @@
 import { hex } from '../../../base/bytes.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { attempt, catchUpAs, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
+import { attempt, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
 import { orKafkaError } from '../../../broker/admin/request-error.ts'
+import { catchUpAs, remembering, type UsedRights } from '../../../broker/admin/requester.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { holdsOf } from '../../../cluster/holds.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
@@ -46,7 +47,8 @@ export class HoldService {
   }
 
   /** Needs DescribeConfigs on the topic, or Describe on its holds. */
-  async list(name: string, access: Rights): Promise<HoldList> {
+  async list(name: string, rights: Rights): Promise<HoldList> {
+    const access = remembering(rights)
     if (!access.allows(Operation.DESCRIBE, ResourceType.TOPIC, HOLD_PREFIX + name))
       demand({ access }, Operation.DESCRIBE_CONFIGS, ResourceType.TOPIC, name)
     await this.#find(name, access)
@@ -54,7 +56,8 @@ export class HoldService {
   }
 
   /** Sets a hold unless the caller has set it before, and confirms it. */
-  async hold(name: string, text: string, access: Rights): Promise<HoldResult> {
+  async hold(name: string, text: string, rights: Rights): Promise<HoldResult> {
+    const access = remembering(rights)
     const { member, ports, settings } = this.#broker
     const topic = await this.#allowed(name, access)
     const [author, reason] = [access.identity.principal, text.trim()]
@@ -80,7 +83,8 @@ export class HoldService {
   }
 
   /** Releases the hold `id`. Without one, the topic must have one hold, and it the caller's. */
-  async release(name: string, id: string | undefined, access: Rights): Promise<HoldResult> {
+  async release(name: string, id: string | undefined, rights: Rights): Promise<HoldResult> {
+    const access = remembering(rights)
     const { member } = this.#broker
     const topic = await this.#allowed(name, access)
     const holds = holdsOf(member.image(), name)
@@ -104,7 +108,7 @@ export class HoldService {
     return confirmHere(this.#broker, request)
   }
 
-  #allowed(name: string, access: Rights): Promise<TopicImage> {
+  #allowed(name: string, access: UsedRights): Promise<TopicImage> {
     demandGuarded({ access, image: () => this.#broker.member.image() })
     if (access.check(Operation.ALTER, ResourceType.TOPIC, HOLD_PREFIX + name))
       return this.#find(name, access)
@@ -113,7 +117,7 @@ export class HoldService {
   }
 
   /** Old metadata could show a held topic as free. */
-  async #find(name: string, access: Rights): Promise<TopicImage> {
+  async #find(name: string, access: UsedRights): Promise<TopicImage> {
     const failure = await orKafkaError(catchUpAs(access, this.#broker))
     if (failure instanceof KafkaError) throw failure
     const topic = this.#broker.member.image().topicByName(name)
@@ -125,15 +129,13 @@ export class HoldService {
     topic: TopicImage,
     hold: TopicHold,
     isRelease: boolean,
-    access: Rights,
+    access: UsedRights,
   ): Promise<void> {
     const { member, audit, ports } = this.#broker
     const actor = { access, audit: audit?.log ?? NO_AUDIT }
     const resource = `Topic:${topic.name}`
     const content = { action: isRelease ? 'release' : 'hold', ...hold }
-    const change = member
-      .controllerFor(access.identity)
-      .alterHold({ topicId: topic.id, hold, isRelease })
+    const change = member.controllerFor(access).alterHold({ topicId: topic.id, hold, isRelease })
     await attempt(actor, change, resource, content)
     await record(actor, () => [[resource, ErrorCode.NONE, content]])
     const fields = { topic: topic.name, id: hold.id, by: access.identity.principal }

@@ -4,7 +4,8 @@
 // acts as the brokers do: it creates topics and moves groups, whatever its author may do with them.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { attempt, catchUpAs, demand, record } from '../../../broker/admin/actor.ts'
+import { attempt, demand, record } from '../../../broker/admin/actor.ts'
+import { catchUpAs, remembering, type UsedRights } from '../../../broker/admin/requester.ts'
 import type { Service } from '../../../broker/assembly/services.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { Replica } from '../../../replication/replica.ts'
@@ -91,14 +92,14 @@ export class LinkService implements Service {
    * request.
    */
   run(body: unknown, access: Rights): Promise<unknown> {
-    return this.#run(body, access).catch((error: unknown) => {
+    return this.#run(body, remembering(access)).catch((error: unknown) => {
       throw error instanceof KafkaError
         ? error
         : new KafkaError(ErrorCode.REQUEST_TIMED_OUT, expected(error).message)
     })
   }
 
-  async #run(body: unknown, access: Rights): Promise<unknown> {
+  async #run(body: unknown, access: UsedRights): Promise<unknown> {
     const actor = { access, audit: this.#deps.audit?.log ?? NO_AUDIT }
     // Links poll their source, so an allowed read is not audited.
     const mayRead = [Operation.DESCRIBE, Operation.CLUSTER_ACTION].some((one) =>

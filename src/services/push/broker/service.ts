@@ -3,7 +3,8 @@
 // topic's records anywhere, and reach what the brokers reach.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { attempt, catchUpAs, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
+import { attempt, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
+import { catchUpAs, remembering, type UsedRights } from '../../../broker/admin/requester.ts'
 import { hasCode } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'
@@ -89,14 +90,14 @@ export class PushService {
     access: Rights,
   ): Promise<PushResult<Action>> {
     try {
-      return (await this.#run(checkRequest(request), access)) as PushResult<Action>
+      return (await this.#run(checkRequest(request), remembering(access))) as PushResult<Action>
     } catch (error) {
       if (error instanceof KafkaError) throw error
       throw new KafkaError(ErrorCode.REQUEST_TIMED_OUT, expected(error).message)
     }
   }
 
-  async #run(request: PushRequest, access: Rights): Promise<unknown> {
+  async #run(request: PushRequest, access: UsedRights): Promise<unknown> {
     const { member, audit } = this.#deps
     if (request.action === 'list') return this.#list(access)
     const { action, name } = request

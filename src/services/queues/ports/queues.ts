@@ -1,6 +1,7 @@
 // The Queues port lets a client without a session use a queue group as a queue. A receipt names one
 // lease on one record, so any broker can settle it. Only a gateway inside a broker has the port.
 // Other gateways forward the request. Errors are those of the Upstream port.
+import type { Requester } from '../../../ports/upstream.ts'
 
 /** A queue is one queue group's view of one topic. */
 export interface QueueCall {
@@ -131,7 +132,7 @@ export interface Queues {
     page: { readonly from: number; readonly limit: number },
   ): Promise<DeadJobs>
   /** Makes all dead jobs available to this queue again. Returns their number. */
-  retryDead(queue: QueueCall): Promise<number>
+  retryDead(queue: QueueCall, by?: Requester): Promise<number>
   /** Deletes all dead jobs. Returns their number, or null if some are still being retried. */
-  dropDead(queue: QueueCall): Promise<number | null>
+  dropDead(queue: QueueCall, by?: Requester): Promise<number | null>
 }

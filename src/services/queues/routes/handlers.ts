@@ -12,6 +12,7 @@ import { ProblemError, badRequest } from '../../../../edge/problems.ts'
 import { enumParameter, integerParameter, type IntegerRange } from '../../../../edge/query.ts'
 import { checkTopicName } from '../../../../edge/topic-cache.ts'
 import type { BrokerRequest } from '../../../../edge/upstream/brokers.ts'
+import { changeBy } from '../../../../edge/upstream/relay.ts'
 import {
   invalidResponse,
   jsonOf,
@@ -110,11 +111,13 @@ export async function handleDeadChange(
 ): Promise<Response> {
   const queue = queueOf(context)
   const { queues } = deps
-  const request = { path: pathOf(queue, `dead/${verb}`), isIdempotent: false, call: {} }
+  const call = changeBy(context)
+  const { by, headers } = call
+  const request = { path: pathOf(queue, `dead/${verb}`), isIdempotent: false, headers, call }
   const count =
     queues === undefined
       ? jsonOf(await forward(deps, request))['count']
-      : await (verb === 'retry' ? queues.retryDead(queue) : queues.dropDead(queue))
+      : await (verb === 'retry' ? queues.retryDead(queue, by) : queues.dropDead(queue, by))
   if (count !== null) return context.json({ count }, 200, HEADERS)
   throw new ProblemError({
     status: 409,

@@ -10,9 +10,10 @@ import { JSON_TYPE } from '../../../../edge/media-types.ts'
 import { ProblemError, badRequest, type Problem } from '../../../../edge/problems.ts'
 import { PARTITION_MAX } from '../../../../edge/query.ts'
 import { readSetting } from '../../../../edge/routes/topics.ts'
+import { changeBy } from '../../../../edge/upstream/relay.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import type { NewTopicInfo, TopicCondition, TopicInfo } from '../../../ports/upstream.ts'
+import type { Call, NewTopicInfo, TopicCondition, TopicInfo } from '../../../ports/upstream.ts'
 import { indexesFault, indexesOf } from '../core/indexes.ts'
 import { forwardRead, send, type TableDeps } from './forward.ts'
 import { parseObject, readInteger } from './json-in.ts'
@@ -91,8 +92,7 @@ export async function drop({ deps, topics }: TableDeps, context: Context): Promi
   const name = tableOf(context)
   const topic = await deps.upstream.topic(name)
   if (topic === null || !isTable(topic)) throw unknownTable()
-  const call = { identity: callerOf(context)?.identity }
-  await deps.upstream.deleteTopic(name, call, context.req.query('id') ?? topic.id)
+  await deps.upstream.deleteTopic(name, changeBy(context), context.req.query('id') ?? topic.id)
   await callerOf(context)?.changed(`Topic:${name}`, 'deleted')
   topics.invalidate(name)
   return context.body(null, 204, HEADERS)
@@ -128,7 +128,7 @@ export async function define({ deps, topics }: TableDeps, context: Context): Pro
   if (changed.length > 0 || hasCondition) checkAllowed(context, 'alter', name)
   // Only the controller knows that a setting is unchanged: this broker may lag.
   if (hasCondition || (Object.keys(settings).length > 0 && may(context, 'alter', name))) {
-    await configure(deps, topic, settings, expected)
+    await configure(deps, topic, { settings, expected }, changeBy(context))
   }
   if (changed.length > 0) {
     const text = `changed ${JSON.stringify(Object.fromEntries(changed))}`
@@ -147,7 +147,7 @@ async function create(
   const settings = { ...DURABLE, ...wanted.settings, ...REQUIRED }
   const requested = { partitions: PARTITIONS_DEFAULT, ...wanted, settings }
   try {
-    const topic = await upstream.createTopic(requested)
+    const topic = await upstream.createTopic(requested, changeBy(context))
     await callerOf(context)?.changed(`Topic:${wanted.name}`, `created ${JSON.stringify(requested)}`)
     return topic
   } catch (error) {
@@ -159,12 +159,12 @@ async function create(
 async function configure(
   deps: GatewayDeps,
   { name, id }: TopicInfo,
-  settings: NewTopicInfo['settings'],
-  expected: TopicCondition,
+  { settings, expected }: Pick<NewTopicInfo, 'settings'> & { readonly expected: TopicCondition },
+  call: Call,
 ): Promise<void> {
   if (deps.upstream.configureTopic !== undefined) {
     return deps.upstream
-      .configureTopic(name, settings, { id, ...expected })
+      .configureTopic(name, settings, { id, ...expected }, call)
       .catch((error: unknown) => {
         const isUnmet =
           error instanceof KafkaError && error.code === ErrorCode.OPERATION_NOT_ATTEMPTED
@@ -176,10 +176,10 @@ async function configure(
     method: 'PUT',
     path: `/v1/tables/${name}`,
     type: JSON_TYPE,
-    headers: { 'if-match': '*' },
+    headers: { ...call.headers, 'if-match': '*' },
     body: JSON.stringify({ settings, ifId: expected.id, ifIndexes }),
     isIdempotent: ifIndexes === undefined,
-    call: {},
+    call,
   } as const
   if ((await send(deps, request, [412])).status === 412) throw new ProblemError(OTHER_INDEXES)
 }

@@ -18,6 +18,7 @@ import type { Outcome } from '../../../../cluster/decision.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { checkWritable } from '../../../../cluster/links/rules.ts'
 import { RACE_ATTEMPTS_MAX } from '../../../../flow/retry-policies.ts'
+import type { Requester } from '../../../../ports/upstream.ts'
 import { baseOffset, recordCount } from '../../../../record/header.ts'
 import { GAP_OFFSETS_MIN } from '../../../../tier/bucket/offset-gap.ts'
 import { sizeOf, type Range } from '../../core/spans.ts'
@@ -146,7 +147,7 @@ export class DeadJobKeeper {
     })
   }
 
-  retry(queue: QueueCall): Promise<number> {
+  retry(queue: QueueCall, by?: Requester): Promise<number> {
     const { member, ports } = this.#deps
     return this.#withKept(queue, 0, async ({ topic, retryOffset, dead, parts }) => {
       if (sizeOf(dead) === 0) return 0
@@ -159,6 +160,7 @@ export class DeadJobKeeper {
         steps: [{ name: RETRY_OFFSET, operation: ConfigOperation.SET, value: String(dead.to) }],
         expected: { id: topic.id, retryOffset },
       }
+      by?.verify?.()
       check((await member.controller.alterConfigs([change], false))[0])
       const fields = { group: queue.group, topic: queue.topic, jobs }
       ports.telemetry.log('info', 'dead jobs sent back', fields)
@@ -166,13 +168,14 @@ export class DeadJobKeeper {
     })
   }
 
-  drop(queue: QueueCall): Promise<number | null> {
+  drop(queue: QueueCall, by?: Requester): Promise<number | null> {
     const { member, ports } = this.#deps
     return this.#withKept<number | null>(queue, 0, async (kept) => {
       const { topic, retryOffset, dead, parts } = kept
       checkWritable(member.image(), topic.id)
       if ((await this.#retrying(queue, kept)) > 0) return null
       const counted = await this.#count(topic, parts)
+      by?.verify?.()
       const end = await this.#delete(topic, { topicId: topic.id, retryOffset })
       const jobs = counted + Math.max(0, end - dead.to)
       const fields = { group: queue.group, topic: queue.topic, jobs }

@@ -8,6 +8,7 @@ import { QUEUE_FEATURE } from '../../../../cluster/decide/features.ts'
 import { jobsFault } from '../../../../cluster/decide/internal-topics.ts'
 import type { TopicImage } from '../../../../cluster/image.ts'
 import { isHiddenTopic } from '../../../../cluster/topic-name.ts'
+import type { Requester } from '../../../../ports/upstream.ts'
 import type {
   DeadJobs,
   QueueCall,
@@ -107,14 +108,14 @@ export class HttpQueues implements Queues {
     return this.dead.list(queue, page)
   }
 
-  async retryDead(queue: QueueCall): Promise<number> {
+  async retryDead(queue: QueueCall, by?: Requester): Promise<number> {
     await this.#check(queue)
-    return this.dead.retry(queue)
+    return this.dead.retry(queue, by)
   }
 
-  async dropDead(queue: QueueCall): Promise<number | null> {
+  async dropDead(queue: QueueCall, by?: Requester): Promise<number | null> {
     await this.#check(queue)
-    return this.dead.drop(queue)
+    return this.dead.drop(queue, by)
   }
 
   /** Validates a call, and returns its topic. */
