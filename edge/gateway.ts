@@ -66,6 +66,7 @@ const EXPOSED_HEADERS = [
   'stratalog-search-ends',
   'stratalog-cut',
   UNCONFIRMED,
+  'stratalog-unconfirmed-brokers',
   'stratalog-context',
   'stratalog-expires',
 ]

@@ -76,7 +76,7 @@ export async function handle(
     throw explained(error)
   })
   const ids = (response as Partial<Reach> | undefined)?.unconfirmed?.join()
-  const headers = { ...HEADERS, ...(ids && { 'stratalog-unconfirmed': ids }) }
+  const headers = { ...HEADERS, ...(ids && { 'stratalog-unconfirmed-brokers': ids }) }
   if (described === undefined) return context.body(null, 204, headers)
   return context.body(JSON.stringify(response), 200, { ...headers, 'content-type': JSON_TYPE })
 }

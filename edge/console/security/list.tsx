@@ -13,7 +13,7 @@ import { cut, toast, useTableState, type Column } from '../ui/index.ts'
 export async function change(path: string, options: RequestOptions, done: string): Promise<void> {
   const { headers } = await request(path, { method: 'POST', ...options })
   toast(done)
-  const ids = headers.get('stratalog-unconfirmed')
+  const ids = headers.get('stratalog-unconfirmed-brokers')
   if (ids !== null) toast(`Access may go on. Broker ${ids} did not confirm this.`, 'bad')
   reloadAll()
 }

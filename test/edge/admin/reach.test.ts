@@ -39,7 +39,7 @@ test('The HTTP routes name it in a header, and keep their status', async () => {
     ['DELETE /v1/admin/users/ada', undefined],
   ] as const) {
     const { status, headers } = await door(ADMIN, line, body)
-    answers.push(`${status} ${headers.get('stratalog-unconfirmed')}`)
+    answers.push(`${status} ${headers.get('stratalog-unconfirmed-brokers')}`)
   }
   expect(answers).toEqual(['204 null', '204 2', '200 2', '204 2', '204 2'])
 })
