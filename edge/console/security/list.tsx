@@ -11,11 +11,15 @@ import { cut, toast, useTableState, type Column } from '../ui/index.ts'
 
 /** Sends a change and confirms it. Everything is loaded again, because rights may have changed. */
 export async function change(path: string, options: RequestOptions, done: string): Promise<void> {
-  const { headers } = await request(path, { method: 'POST', ...options })
+  report(await request(path, { method: 'POST', ...options }), done)
+  reloadAll()
+}
+
+/** Confirms a change, and names the brokers that may lack it. */
+export function report({ headers }: Response, done: string): void {
   toast(done)
   const ids = headers.get('stratalog-unconfirmed-brokers')
   if (ids !== null) toast(`Access may go on. Broker ${ids} did not confirm this.`, 'bad')
-  reloadAll()
 }
 
 /** Changes filters, and returns to the first page. */

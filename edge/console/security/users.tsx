@@ -5,13 +5,13 @@ import { hex } from '../../../src/base/bytes.ts'
 import { PASSWORD_LENGTH_MIN, type User } from '../../../src/ports/admin/security.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import { userPrincipal } from '../../../src/security/identity.ts'
-import { api, url } from '../app/api.ts'
+import { request, url } from '../app/api.ts'
 import { useMay } from '../app/rights.ts'
 import { href } from '../app/router.ts'
 import { followPassword, useSession } from '../app/session.ts'
 import { Badge, Button, ConfirmDialog, Copy, FormDialog, TextField } from '../ui/index.ts'
-import { cut, toast } from '../ui/index.ts'
-import { List, change } from './list.tsx'
+import { cut } from '../ui/index.ts'
+import { List, change, report } from './list.tsx'
 
 /** The Users view. */
 export function Users(): JSX.Element {
@@ -119,9 +119,10 @@ function PasswordDialog(props: { user: string | null; onClose: () => void }): JS
   const submit = async (): Promise<void> => {
     if (user === null)
       return change('/v1/admin/users', { json: { name, password } }, `Created ${name}.`)
-    await api(url`/v1/admin/users/${user}/password`, { method: 'PUT', json: { password } })
+    const path = url`/v1/admin/users/${user}/password`
+    const response = await request(path, { method: 'PUT', json: { password } })
     followPassword(user, password)
-    toast(`Changed the password of ${user}.`)
+    report(response, `Changed the password of ${user}.`)
   }
   return (
     <FormDialog

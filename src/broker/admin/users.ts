@@ -39,7 +39,7 @@ export interface NewCredential extends CredentialName {
 
 /**
  * The outcome for one user. Only a description has `credentials` and `stamp`, and only a request
- * that has deleted a credential has a reach.
+ * that has deleted or replaced a credential has a reach.
  */
 export interface UserOutcome extends Outcome, Partial<Reach> {
   readonly user: string
@@ -131,7 +131,8 @@ export class UserAdmin {
     options: Pick<CredentialRules, 'mustExist' | 'keepsAccess'> = {},
   ): Promise<UserOutcome[]> {
     this.#demandAlter()
-    const { authentication, controller } = this.#actor
+    const { authentication, controller, image } = this.#actor
+    const before = image().security.credentials
     // New credentials come first, so that one request can replace the last super user.
     const items = [...set, ...deleted]
     const duplicates = findDuplicates(items.map(({ name }) => name))
@@ -161,10 +162,11 @@ export class UserAdmin {
         return [`User:${user}`, code, content]
       }),
     )
-    const hasDeleted = changes.some(
-      ({ user, credential }) => !credential && outcomes.get(user)?.code === 0,
+    const hasEnded = changes.some(
+      ({ user, mechanism, credential }) =>
+        (!credential || before.get(user)?.has(mechanism)) && outcomes.get(user)?.code === 0,
     )
-    const reach = hasDeleted && (await authentication.sessions.reach())
+    const reach = hasEnded && (await authentication.sessions.reach())
     return results.map((result) => ({ ...result, ...reach }))
   }
 
@@ -200,7 +202,7 @@ export class UserAdmin {
       ...this.#standing(name),
     }
     await record(this.#actor, () => [[`User:${name}`, outcome.code, content]])
-    const reach = set.length === 0 && !isFailed(outcome) && (await authentication.sessions.reach())
+    const reach = stored && !isFailed(outcome) && (await authentication.sessions.reach())
     return { code: outcome.code, message: outcome.message, ...reach }
   }
 

@@ -36,6 +36,16 @@ test.each(['password', 'certificate'])(
   },
 )
 
+test('a changed password names that broker', async () => {
+  const withPassword = (text: string): string[] => {
+    stage.write(name, text)
+    return [user('password', { password: { file: stage.path(name) } })]
+  }
+  await apply(withPassword('the first password'))
+  isolateBroker()
+  expect(await apply(withPassword('the second password'))).toContain('broker 3 did not confirm')
+})
+
 test('a run that fails later still names that broker', async () => {
   await apply([user('password')])
   isolateBroker()

@@ -16,7 +16,10 @@ function run(line: string, members: readonly string[]): ReturnType<typeof runCli
 }
 
 beforeAll(async () => {
-  stage = await openFixture({ users: ['ada'], settings: { 'internal.listen': '127.0.0.1:0' } })
+  stage = await openFixture({
+    users: ['ada', 'ed'],
+    settings: { 'internal.listen': '127.0.0.1:0' },
+  })
   await stage.add(GATEWAY_ALTERS)
   // The topic of `apply` gets one replica.
   await run('apply FILE', ['cy'])
@@ -36,12 +39,14 @@ test('The HTTP routes name it in a header, and keep their status', async () => {
     ['POST /v1/admin/acls', { acls: [{ ...allow, permission: 'Deny' }] }],
     ['POST /v1/admin/acls/delete', { acls: [allow] }],
     ['POST /v1/admin/roles', { role: 'ops', principal: 'User:ada', isMember: true }],
+    ['POST /v1/admin/users', { name: 'di', password: passwordOf('di') }],
+    ['PUT /v1/admin/users/ada/password', { password: passwordOf('new') }],
     ['DELETE /v1/admin/users/ada', undefined],
   ] as const) {
     const { status, headers } = await door(ADMIN, line, body)
     answers.push(`${status} ${headers.get('stratalog-unconfirmed-brokers')}`)
   }
-  expect(answers).toEqual(['204 null', '204 2', '200 2', '204 2', '204 2'])
+  expect(answers).toEqual(['204 null', '204 2', '200 2', '204 2', '204 null', '204 2', '204 2'])
 })
 
 test.each([
@@ -49,7 +54,13 @@ test.each([
   'acl delete --deny-principal bo --operation Read --topic t',
   'role assign ops --principal bo',
   'apply FILE',
+  'user update ed',
+  'user update ed --disconnect',
 ])('The command %s warns', async (line) => {
   const { code, err } = await run(line, ['bo', 'cy'])
-  expect([code, err]).toEqual([0, expect.stringContaining('broker 2 did not confirm this')])
+  expect([code, err.match(/broker 2 did not confirm this/g)?.length], err).toEqual([0, 1])
+})
+
+test('A new user takes no access away', async () => {
+  expect(await run('user create flo', [])).toMatchObject({ code: 0, err: '' })
 })

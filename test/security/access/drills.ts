@@ -122,6 +122,7 @@ export const laggardDrill = (seed: number): Promise<void> =>
     const admin = await logIn(cluster, listed('admin'), via.id)
     const { hmac } = succeeded(await admin.call(Api.createDelegationToken, {}))
     await admin.call(Api.alterUserScramCredentials, { upsertions: [await upsertion(as('bob'))] })
+    const upsertions = [await upsertion(as('bob', 'next'))]
     const deletions = [{ name: 'bob', mechanism: 1 }]
     const acl = {
       resourceType: 2,
@@ -139,6 +140,7 @@ export const laggardDrill = (seed: number): Promise<void> =>
       () => admin.call(alterRoles, { changes }),
       () => admin.call(Api.alterAccess, { action: 'revoke', subject: 'User:ann' }),
       () => admin.call(expireDelegationToken, { hmac, expiryTimePeriodMs: -1 }),
+      () => admin.call(alterUserScramCredentials, { upsertions }),
       () => admin.call(alterUserScramCredentials, { deletions }),
     ]) {
       cluster.network.cut(controller.host, away.host, true)
@@ -148,17 +150,17 @@ export const laggardDrill = (seed: number): Promise<void> =>
       await cluster.sleep(10_000)
     }
     const { length } = cluster.logged('change of access not confirmed')
-    check(length === 6, "INV-132: the log does not tell the users of Kafka's tools")
+    check(length === 7, "INV-132: the log does not tell the users of Kafka's tools")
   })
 
-/** INV-132: no change that waits in a cut-off broker lands after the end of its login. */
+/** INV-132: no change that waits in a cut-off broker lands after its login or its right ends. */
 export const lateChangeDrill = (seed: number): Promise<void> =>
   SimCluster.run(
     { seed, settings: (id) => ({ ...sasl(id), ...GUARDED, 'super.users': 'User:admin;User:ann' }) },
     async (cluster) => {
       const admin = await logIn(cluster, listed('admin'), 1)
       const topic = (name: string) => ({ name, numPartitions: 1, replicationFactor: 3 })
-      await admin.call(Api.createTopics, { topics: ['kept', 'gone', 'web'].map(topic) })
+      await admin.call(Api.createTopics, { topics: ['kept', 'gone', 'web', 'own'].map(topic) })
       const acl = { resourceType: 2, resourceName: '*', resourcePatternType: 3, host: '*' }
       const creations = [{ ...acl, principal: 'User:bob', operation: 2, permissionType: 3 }]
       const json = (body: object) => ({ body: encodeValues([body]) })
@@ -171,12 +173,20 @@ export const lateChangeDrill = (seed: number): Promise<void> =>
         (by) => by.call(Api.pushes, json({ action: 'create', ...push })),
       ]
       const peers = await Promise.all(requests.map(() => logIn(cluster, listed('ann'), 3)))
+      await admin.call(Api.alterUserScramCredentials, { upsertions: [await upsertion(as('bob'))] })
+      await admin.call(Api.createAcls, { creations })
+      peers.push(await logIn(cluster, as('bob'), 3))
+      requests.push((by) =>
+        by.call(Api.deleteTopics, { topics: [{ name: 'own' }], timeoutMs: 30_000 }),
+      )
       const from = anonymousIdentity({ host: '', listener: 'HTTP' })
       const identity = { ...from, principal: 'User:ann', mechanism: 'jwt' }
       const by = { identity, changed: () => Promise.resolve() }
       cluster.isolate([3])
       await cluster.sleep(5000)
       succeeded(await admin.call(Api.alterAccess, { action: 'disconnect', subject: 'User:ann' }))
+      const right = { ...acl, principal: 'User:bob', operation: 2, patternType: 3, permission: 3 }
+      await admin.call(deleteAcls, { filters: [wireFilter(right)] })
       const late = peers.map((peer, at) => requests[at]?.(peer).catch(String))
       late.push(cluster.machine(3).broker.upstream.deleteTopic('web', { by }).catch(String))
       await cluster.sleep(100)
@@ -187,7 +197,7 @@ export const lateChangeDrill = (seed: number): Promise<void> =>
       const landed = [
         acls.size,
         tokens.size,
-        ...['gone', 'web'].map((name) => Number(!image.topicByName(name))),
+        ...['gone', 'web', 'own'].map((name) => Number(!image.topicByName(name))),
       ]
       landed.push(holdsOf(image, 'kept').length, Number(pushOf(image, 'late') !== undefined))
       check(!landed.some(Boolean), `INV-132: late changes land: ${landed.join()}`)

@@ -43,7 +43,8 @@ async function setPassword(
     const saltedPassword = await saltPassword(hashing, mechanism, password, salting)
     credentials.push({ mechanism: mechanism.code, saltedPassword, ...salting })
   }
-  succeeded(await admin.users.replace(name, credentials, mustExist))
+  const { unconfirmed = [] } = succeeded(await admin.users.replace(name, credentials, mustExist))
+  return { unconfirmed }
 }
 
 const code = (codes: Codes, name = 'Any'): number =>

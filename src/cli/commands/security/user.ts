@@ -83,35 +83,42 @@ function passwordCommand(io: Io, verb: 'create' | 'update'): Command {
         // Deliver the password first, because a request that fails may still take effect.
         if (savePassword !== undefined) await writeSecret(savePassword, password)
         else if (file === undefined) await io.out.write(`password: ${password}\n`)
-        await setPassword(client, name, password, verb === 'create')
+        const warning = await setPassword(client, name, password, verb === 'create')
         const change = { action: 'disconnect', subject: userPrincipal(name) } as const
         if (flags.disconnect) await io.err.write(await changeAccess(client, change))
-        else if (exists) await io.err.write(STILL_CONNECTED)
+        else if (exists) await io.err.write(warning + STILL_CONNECTED)
         else if ((await revocationsOf(client)).revoked.has(change.subject)) await io.err.write(HEIR)
       })
       await printStatus(io, false, `${verb}d user ${name}`)
     })
 }
 
-/** A request may name a user only once. The default mechanism changes last. */
+/**
+ * A request may name a user only once. The default mechanism changes last. Returns a line of
+ * warning if a broker may still accept the old password.
+ */
 async function setPassword(
   client: Client,
   name: string,
   password: string,
   isNew: boolean,
-): Promise<void> {
+): Promise<string> {
+  let warning = ''
   for (const [at, mechanism] of SCRAM_MECHANISMS.toReversed().entries()) {
     const condition = isNew && at === 0 ? UserCondition.ABSENT : UserCondition.PRESENT
     const salting = { salt: randomBytes(SALT_BYTES), iterations: ITERATIONS_MIN }
     const saltedPassword = await saltPassword(createHashing(), mechanism, password, salting)
     const upsertions = [{ name, mechanism: mechanism.code, saltedPassword, ...salting }]
     await retrying(client.stopped, async () => {
-      const { results } = await client.callAny(alterUserScramCredentials, { upsertions, condition })
+      const body = { upsertions, condition }
+      const { results, ...reach } = await client.callAny(alterUserScramCredentials, body)
       for (const { errorCode, errorMessage } of results) {
         check(errorCode, `Cannot set the ${mechanism.name} password of ${name}`, errorMessage)
       }
+      warning = reachWarning(reach) || warning
     })
   }
+  return warning
 }
 
 async function mechanismsOf(client: Client, name: string): Promise<number[]> {

@@ -115,7 +115,7 @@ async function setPasswords(
       }
       const { results, ...reach } = await run.client.callAny(alterUserScramCredentials, body)
       const problem = at === SCRAM_MECHANISMS.length - 1 ? reachProblem(reach) : ''
-      for (const change of batch) if (problem && !change.item) run.warn?.(change, problem)
+      for (const change of batch) if (problem && change.state) run.warn?.(change, problem)
       return inOrder(batch, results, ({ user }) => user).map((one) =>
         one?.errorCode === ErrorCode.RESOURCE_NOT_FOUND ? { errorCode: ErrorCode.NONE } : one,
       )
