@@ -8,10 +8,11 @@ import {
   CLUSTER_NAME,
   Operation,
   ResourceType,
+  ROLE_PREFIX,
   WILDCARD,
   WILDCARD_PRINCIPAL,
 } from '../../security/acl/acl.ts'
-import { Authorizer } from '../../security/acl/authorizer.ts'
+import { Authorizer, type Subject } from '../../security/acl/authorizer.ts'
 import { whyUnmatchable } from '../../security/acl/validation.ts'
 import { ANONYMOUS, certificatesOf, principalName, userPrincipal } from '../../security/identity.ts'
 import type { AdministrationRules, Decision } from '../decision.ts'
@@ -29,8 +30,15 @@ function canLogIn(security: SecurityImage, rules: AdministrationRules, principal
   return rules.mechanisms.some((name) => credentials?.has(name) === true)
 }
 
-/** Whether some client can log in and alter the cluster. */
-export function hasAdministrator(security: SecurityImage, rules: AdministrationRules): boolean {
+/**
+ * Whether some client can log in and alter the cluster. With `countsRoles`, each role is taken to
+ * be a provider's group that has a member.
+ */
+export function hasAdministrator(
+  security: SecurityImage,
+  rules: AdministrationRules,
+  countsRoles = false,
+): boolean {
   const { policy } = rules
   if (!policy.isEnabled || policy.superUsers.some((user) => canLogIn(security, rules, user)))
     return true
@@ -48,11 +56,14 @@ export function hasAdministrator(security: SecurityImage, rules: AdministrationR
     ...[...effective, ...security.roleMembers.values()].map(({ principal }) => principal),
     ...[...security.credentials.keys()].map(userPrincipal),
   ])
-  const mayAlter = (principal: string, host: string): boolean =>
-    authorizer.allows({ principal, host }, Operation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME)
-  return [...principals].some(
-    (principal) =>
-      canLogIn(security, rules, principal) && hosts.some((host) => mayAlter(principal, host)),
+  const mayAlter = (who: Omit<Subject, 'host'>): boolean =>
+    hosts.some((host) =>
+      authorizer.allows({ ...who, host }, Operation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME),
+    )
+  return [...principals].some((principal) =>
+    countsRoles && principal.startsWith(ROLE_PREFIX)
+      ? mayAlter({ principal: WILDCARD_PRINCIPAL, roles: [principal.slice(ROLE_PREFIX.length)] })
+      : canLogIn(security, rules, principal) && mayAlter({ principal }),
   )
 }
 
@@ -72,7 +83,10 @@ export function withoutLockout<Result>(
     )
   if (records.length === 0) return decision
   const after = records.reduce(applySecurity, before)
-  if (hasAdministrator(after, rules) || !hasAdministrator(before, rules)) return decision
+  // The members of a provider's groups are unknown, so they count only if no user is known.
+  const countsRoles = !hasAdministrator(before, rules)
+  if (hasAdministrator(after, rules, countsRoles)) return decision
+  if (!hasAdministrator(before, rules, countsRoles)) return decision
   throw new KafkaError(
     ErrorCode.POLICY_VIOLATION,
     'This change would leave no user who can log in and administer the cluster. First run ' +

@@ -1,5 +1,8 @@
 // The APIs for ACLs and roles: filters, bad input, limits and the protection against a lockout.
 import { expect, test } from 'vitest'
+import { withoutLockout } from '../../../src/cluster/security/lockout.ts'
+import { NO_SECURITY, applySecurity } from '../../../src/cluster/security/security-image.ts'
+import type { SecurityRecord } from '../../../src/cluster/security/security-records.ts'
 import type { Acl } from '../../../src/security/acl/acl.ts'
 import { Operation, PatternType, Permission } from '../../../src/security/acl/acl.ts'
 import { acl } from '../../security/acl/support.ts'
@@ -191,3 +194,24 @@ test(
     expect(warnings).toMatchObject([{ event: 'authorization is off' }])
   }),
 )
+
+test("The last right to administer stays if only a provider's group has it", () => {
+  const policy = { isEnabled: true, superUsers: [], allowsIfNoAcl: false }
+  const rules = { policy, admitsAnonymous: false, admitsExternal: true, mechanisms: [] }
+  const record = (one: Acl, isPresent = true): SecurityRecord => ({
+    kind: 'acl',
+    acl: one,
+    isPresent,
+  })
+  const [ops, leads] = [administers('Role:ops'), administers('Role:leads')]
+  const decide = (before: readonly Acl[], change: SecurityRecord) => (): unknown => {
+    const security = before.map((one) => record(one)).reduce(applySecurity, NO_SECURITY)
+    return withoutLockout(security, { entries: [[change]], result: null }, rules)
+  }
+  expect(decide([ops], record(ops, false))).toThrow(LOCKOUT)
+  expect(decide([ops], record(administers('User:*', { permission })))).toThrow(LOCKOUT)
+  expect(decide([ops, leads], record(ops, false))).not.toThrow()
+  // A role may be a local one without members, so it does not replace a user.
+  const ann = administers('User:ann')
+  expect(decide([ops, ann], record(ann, false))).toThrow(LOCKOUT)
+})
