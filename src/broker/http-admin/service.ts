@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, asError } from '../../base/errors.ts'
+import { authorOf, demandAuthor, type Author } from '../../cluster/security/revoked.ts'
 import { failureOf } from '../../peer/calls.ts'
 import type { AdminCaller, AdminRequest, MissingBroker } from '../../ports/admin/routes.ts'
 import { COSTS } from '../../services/diskless/broker/admin.ts'
@@ -52,6 +53,8 @@ interface Order {
   readonly route: string
   readonly caller: AdminCaller
   readonly input: unknown
+  /** The login of a request that may change something. Its broker may have missed its end. */
+  readonly author?: Author | undefined
 }
 
 const pack = (value: unknown): Json => ({
@@ -80,11 +83,15 @@ export class AdminService {
     const handler = must(HANDLERS.get(route), 'Each admin route has a handler')
     if (this.#requests >= REQUESTS_MAX)
       throw new OperatingError('retry', 'Too many admin requests are running: try again later')
+    const { security } = this.#deps.api.image()
+    const author = route.startsWith('GET') ? undefined : authorOf(security, caller.identity)
     this.#requests++
     try {
       return await handler({
         ...this.#scope(caller, route),
-        ...this.#reach(({ name }, input) => pack({ name, route, caller, input } satisfies Order)),
+        ...this.#reach(({ name }, input) =>
+          pack({ name, route, caller, input, author } satisfies Order),
+        ),
         param: (name) => params[name] ?? '',
         query,
         body: body as object | undefined,
@@ -96,9 +103,10 @@ export class AdminService {
 
   /** Runs a task on this broker. */
   async run(order: Json): Promise<Json> {
-    const { name, route, caller, input } = unpack(order) as Order
+    const { name, route, caller, input, author } = unpack(order) as Order
     const task = TASKS.get(name)
     if (task === undefined) throw outdated(`Broker ${this.#deps.api.selfId}`)
+    if (author !== undefined) demandAuthor(this.#deps.api.image().security, author)
     return pack(await task.run(this.#scope(caller, route), input as never))
   }
 

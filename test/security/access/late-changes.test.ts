@@ -125,6 +125,30 @@ test.each(Object.entries(LOSSES))('No change that a gateway has sent outlasts a 
   }),
 )
 
+test.each(['revoke', 'disconnect'])('No reset of a group outlasts the action %s', (action) =>
+  withRights(async (stage, admin) => {
+    const { cluster } = stage
+    const groups = ['a', 'b', 'c', 'd']
+    const offsetsIn = (topic: string): object[] => [{ topic, partition: 0, offset: 0 }]
+    const resets = (topic: string): Request[] =>
+      groups.map((group) => [`POST /v1/admin/groups/${group}/reset`, { offsets: offsetsIn(topic) }])
+    await admin(ADMIN, 'POST /v1/admin/acls', { acls: [on('Group', '*')] })
+    for (const group of groups)
+      await admin(ADMIN, `PUT /v1/groups/${group}/offsets`, offsetsIn('kept'))
+    const door = doorTo(stage.builtIn(3))
+    expect(await statusesOf(door, resets('kept'))).toEqual(groups.map(() => 204))
+    cluster.isolate([3])
+    await cluster.sleep(5000)
+    await admin(ADMIN, 'POST /v1/admin/revocations', { action, subject: 'User:ann' })
+    const late = statusesOf(door, resets('gone'))
+    await cluster.sleep(100)
+    cluster.heal()
+    expect(await late).not.toContain(204)
+    for (const group of groups)
+      expect(await (await admin(ADMIN, `GET /v1/admin/groups/${group}`)).text()).not.toMatch('gone')
+  }),
+)
+
 test('A change over HTTP that times out is audited, because it may still land', () =>
   withRights(async (stage) => {
     const { cluster } = stage
