@@ -149,6 +149,24 @@ test.each(['revoke', 'disconnect'])('No reset of a group outlasts the action %s'
   }),
 )
 
+test('A new table shows its settings if an older broker hides them', () =>
+  withRights(async (stage) => {
+    const gateway = stage.standalone({
+      ...key('gateway'),
+      auth: AUTH,
+      async fetch(url, init) {
+        const response = await stage.fetch(url, init)
+        if (init.method !== 'PUT') return response
+        return Response.json(
+          { ...((await response.json()) as object), settings: {} },
+          { status: 201 },
+        )
+      },
+    })
+    const created = await doorTo(gateway)(ANN, 'PUT /v1/tables/fresh', { ttlMs: 1000 })
+    expect(await created.json()).toMatchObject({ ttlMs: 1000 })
+  }))
+
 test('A change over HTTP that times out is audited, because it may still land', () =>
   withRights(async (stage) => {
     const { cluster } = stage

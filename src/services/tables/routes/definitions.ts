@@ -149,7 +149,8 @@ async function create(
   try {
     const topic = await upstream.createTopic(requested, changeBy(context))
     await callerOf(context)?.changed(`Topic:${wanted.name}`, `created ${JSON.stringify(requested)}`)
-    return topic
+    // An older broker hides the settings from a user who may only create.
+    return { ...topic, settings: { ...settings, ...topic.settings } }
   } catch (error) {
     if (error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS) return null
     throw error
