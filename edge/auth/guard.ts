@@ -1,8 +1,10 @@
 // Access control for routes. Every route declares the right that it needs. The guard authenticates
 // the request, checks that right and the quotas, and leaves a Caller for the handler's own checks.
 import type { Context, MiddlewareHandler } from 'hono'
+import { toBase64 } from '../../src/base/base64.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import type { Call } from '../../src/ports/upstream.ts'
 import { CLUSTER_NAME } from '../../src/security/acl/acl.ts'
 import { canonicalHost } from '../../src/security/acl/hosts.ts'
 import type { AuditEvent } from '../../src/security/audit/audit-event.ts'
@@ -18,7 +20,7 @@ import { Caller, refusalOf } from './caller.ts'
 import type { ClusterIssuers } from './jwt.ts'
 import type { Need } from './needs.ts'
 import { checkOrigin, ownOrigins } from './origin.ts'
-import type { Principal } from './permissions.ts'
+import { covers, type Grant, type Principal } from './permissions.ts'
 import type { Quotas } from './quota.ts'
 
 /** The request header in which a trusted gateway names its user. */
@@ -269,6 +271,35 @@ export const callerOf = (context: Context): Caller | undefined =>
 /** Returns the trusted gateway that acts for the request's caller, if any. */
 export const gatewayOf = (context: Context): Caller | undefined =>
   context.get(GATEWAY) as Caller | undefined
+
+/** Encodes an assertion as a header value, in base64url. */
+export const encodeAssertion = (assertion: Assertion): string =>
+  toBase64(new TextEncoder().encode(JSON.stringify(assertion)))
+    .replaceAll('+', '-')
+    .replaceAll('/', '_')
+    .replaceAll('=', '')
+
+/** Names the user, with only the grants that can matter. Headers have a size limit. */
+export function assertionOf(context: Context, pattern?: string): Record<string, string> {
+  const caller = callerOf(context)
+  if (!caller?.policy) return {}
+  const { principal, identity, clientId } = caller
+  const topics = pattern ?? context.req.param('topic') ?? context.req.param('table') ?? 'stream*'
+  const matters = (grant: Grant): boolean =>
+    covers(grant, { ...grant, topics }) || covers({ ...grant, topics }, grant)
+  const narrowed = {
+    ...principal,
+    grants: principal.grants?.filter(matters) ?? null,
+    ...(principal.scope && { scope: principal.scope.filter(matters) }),
+  }
+  return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
+}
+
+/** Names the user of a change, so that a broker can judge her again when it gets to the change. */
+export const changeBy = (context: Context): Call => ({
+  by: callerOf(context),
+  headers: assertionOf(context),
+})
 
 /** Whether the caller has a right. Nothing is audited. */
 export const may = (context: Context, need: Need, name: string): boolean =>

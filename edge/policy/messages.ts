@@ -1,11 +1,9 @@
 // The messages between a secured broker and its trusted gateways. Each side validates the messages
 // that it receives, and drops members that it does not know. The broker's schemas are in
 // broker-guard.ts, which keeps them out of the Worker.
-import { base64url } from 'jose'
 import * as z from 'zod/mini'
 import type { AuditEvent } from '../../src/security/audit/audit-event.ts'
 import type { Login, PolicyDocument, UserCredentials } from '../../src/security/gateway-policy.ts'
-import type { Assertion } from '../auth/guard.ts'
 
 /** The broker's routes for trusted gateways. */
 export const GATEWAY_PATHS = {
@@ -85,7 +83,3 @@ export function parseMessage<T>(schema: z.ZodMiniType<T>, bytes: Uint8Array): T 
     return null
   }
 }
-
-/** Encodes an assertion as a header value. */
-export const encodeAssertion = (assertion: Assertion): string =>
-  base64url.encode(JSON.stringify(assertion))

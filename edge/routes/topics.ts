@@ -4,7 +4,7 @@ import type { Context } from 'hono'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { KafkaError } from '../../src/base/errors.ts'
 import type { Call, NewTopicInfo, TopicInfo, Upstream } from '../../src/ports/upstream.ts'
-import { callerOf, gatewayOf, may } from '../auth/guard.ts'
+import { callerOf, changeBy, gatewayOf, may } from '../auth/guard.ts'
 import { readBody } from '../body.ts'
 import type { GatewayDeps } from '../deps.ts'
 import { callOf } from '../deadline.ts'
@@ -16,7 +16,6 @@ import type { Route } from '../route.ts'
 import { NEW_TOPIC, TOPIC } from '../schemas.ts'
 import { checkTopicName, unknownTopic } from '../topic-cache.ts'
 import type { TopicCache } from '../topic-cache.ts'
-import { changeBy } from '../upstream/relay.ts'
 
 /** Maximum size of a topic definition. */
 const BODY_BYTES_MAX = 256 * 1024

@@ -5,11 +5,10 @@
 import type { Context } from 'hono'
 import { KafkaError } from '../../src/base/errors.ts'
 import { ROUTING } from '../../src/cluster/gateway-routing.ts'
-import type { Call, Upstream } from '../../src/ports/upstream.ts'
-import { ON_BEHALF_OF, callerOf } from '../auth/guard.ts'
-import { covers, grantText, parseGrant, type Grant } from '../auth/permissions.ts'
+import type { Upstream } from '../../src/ports/upstream.ts'
+import { assertionOf, callerOf } from '../auth/guard.ts'
+import { grantText, parseGrant, type Grant } from '../auth/permissions.ts'
 import { isUnavailable } from '../bucket/tiered-upstream.ts'
-import { encodeAssertion } from '../policy/messages.ts'
 import { responseOfError, invalidResponse, type BrokerResponse } from './responses.ts'
 import type { Brokers, BrokerRequest } from './brokers.ts'
 
@@ -98,28 +97,6 @@ function copyRequest(
   }
   return { path: `${new URL(req.url).pathname}?${query}`, headers }
 }
-
-/** Names the user, with only the grants that can matter. Headers have a size limit. */
-function assertionOf(context: Context, pattern?: string): Record<string, string> {
-  const caller = callerOf(context)
-  if (!caller?.policy) return {}
-  const { principal, identity, clientId } = caller
-  const topics = pattern ?? context.req.param('topic') ?? context.req.param('table') ?? 'stream*'
-  const matters = (grant: Grant): boolean =>
-    covers(grant, { ...grant, topics }) || covers({ ...grant, topics }, grant)
-  const narrowed = {
-    ...principal,
-    grants: principal.grants?.filter(matters) ?? null,
-    ...(principal.scope && { scope: principal.scope.filter(matters) }),
-  }
-  return { [ON_BEHALF_OF]: encodeAssertion({ principal: narrowed, host: identity.host, clientId }) }
-}
-
-/** Names the user of a change, so that a broker can judge her again when it gets to the change. */
-export const changeBy = (context: Context): Call => ({
-  by: callerOf(context),
-  headers: assertionOf(context),
-})
 
 /** Names the user to a broker that checks the rights itself. An open broker gets the grants. */
 export function identityHeaders(context: Context): Record<string, string> {

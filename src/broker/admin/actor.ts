@@ -7,12 +7,13 @@ import type { Outcome } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import type { QuorumStatus } from '../../cluster/member/methods.ts'
 import { guardedBroker } from '../../cluster/security/policies.ts'
+import { authorOf, demandAuthor } from '../../cluster/security/revoked.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
 import type { Requester } from '../../ports/upstream.ts'
 import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
-import type { Denial, Rights } from '../../security/acl/guard.ts'
+import { denialOf, type Denial, type Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
@@ -96,6 +97,63 @@ export function demandGuarded({ access, image }: Actor<'image'>): void {
   if (id === undefined) return
   const text = `This broker lacks authorizer.class.name. Send the request to broker ${id}.`
   throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, text)
+}
+
+type Right = Parameters<Rights['allows']>
+
+/** The rights of a request that may change the metadata. */
+export type UsedRights = Rights & Required<Requester>
+
+/**
+ * Returns the same rights. Their `verify` throws if one that they have allowed is gone. An isolated
+ * broker admits a request under old metadata, so each change runs it under confirmed metadata.
+ */
+export function remembering(access: Rights): UsedRights {
+  const used: Right[] = []
+  const { identity, action, isEnabled } = access
+  const noted = (right: Right, isAllowed: boolean): boolean => {
+    if (isAllowed && isEnabled) used.push(right)
+    return isAllowed
+  }
+  const verify = (): void => {
+    const lost = used.find((right) => !access.allows(...right))
+    if (lost === undefined) return
+    const [operation, resourceType, name = CLUSTER_NAME] = lost
+    access.record({ operation, resourceType, name }, false)
+    const { errorCode, errorMessage } = denialOf(identity, operation, resourceType)
+    throw new KafkaError(errorCode, errorMessage)
+  }
+  return {
+    identity,
+    action,
+    isEnabled,
+    allows: (...right) => noted(right, access.allows(...right)),
+    check: (...right) => noted(right, access.check(...right)),
+    denial(...right) {
+      const denial = access.denial(...right)
+      noted(right, denial === null)
+      return denial
+    },
+    record: (attempt, isAllowed) => access.record(attempt, isAllowed),
+    verify: isEnabled ? verify : undefined,
+  }
+}
+
+/** Catches up with the metadata, and throws if that has ended the request's login or a right. */
+export async function catchUpAs(
+  by: Requester,
+  {
+    member,
+    log,
+  }: {
+    readonly member: { image(): ClusterImage }
+    readonly log: { readonly fresh: { catchUp(): Promise<void> } }
+  },
+): Promise<void> {
+  const author = authorOf(member.image().security, by.identity)
+  await log.fresh.catchUp()
+  demandAuthor(member.image().security, author)
+  by.verify?.()
 }
 
 /** Returns the result of a refused resource, or null if there is no denial. */

@@ -31,12 +31,7 @@ test.each(SEEDS)('The cluster keeps one policy, seed %i', (seed) =>
 test.each([
   ['revocationDrill', 'cluster/security/revoked', 'if (serialOf(', 'if (false && serialOf('],
   ['lateRequestDrill', 'cluster/controller', 'demandAuthor(security, author)', 'void 0'],
-  [
-    'lateChangeDrill',
-    'broker/admin/requester',
-    'demandAuthor(member.image().security, author)',
-    '',
-  ],
+  ['lateChangeDrill', 'broker/admin/actor', 'demandAuthor(member.image().security, author)', ''],
   ['lateChangeDrill', 'cluster/member/forward/forwarder', 'judge(verify, attempts)', 'void 0'],
   ['lateChangeDrill', 'cluster/member/forward/forwarder', 'await this.#quorum.driver.read()', ''],
   ['laggardDrill', 'broker/admin/acls', 'mayRestrict = true', 'mayRestrict = false'],

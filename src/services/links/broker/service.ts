@@ -4,8 +4,8 @@
 // acts as the brokers do: it creates topics and moves groups, whatever its author may do with them.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { attempt, demand, record } from '../../../broker/admin/actor.ts'
-import { catchUpAs, remembering, type UsedRights } from '../../../broker/admin/requester.ts'
+import { attempt, catchUpAs, demand, record } from '../../../broker/admin/actor.ts'
+import { remembering, type UsedRights } from '../../../broker/admin/actor.ts'
 import type { Service } from '../../../broker/assembly/services.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { Replica } from '../../../replication/replica.ts'

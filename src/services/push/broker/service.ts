@@ -3,8 +3,8 @@
 // topic's records anywhere, and reach what the brokers reach.
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
-import { attempt, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
-import { catchUpAs, remembering, type UsedRights } from '../../../broker/admin/requester.ts'
+import { attempt, catchUpAs, demand, demandGuarded, record } from '../../../broker/admin/actor.ts'
+import { remembering, type UsedRights } from '../../../broker/admin/actor.ts'
 import { hasCode } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import { decodeValues, encodeValues } from '../../../cluster/member/forward/plain-data.ts'

@@ -1,7 +1,7 @@
 // Handles the requests of queue workers. The gateway checks the rights and charges the quotas. A
 // broker holds the leases, so a standalone gateway forwards the request and keeps nothing.
 import type { Context } from 'hono'
-import { callerOf, checkAllowed } from '../../../../edge/auth/guard.ts'
+import { callerOf, changeBy, checkAllowed } from '../../../../edge/auth/guard.ts'
 import { readBody } from '../../../../edge/body.ts'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JsonReader } from '../../../../edge/json/json-reader.ts'
@@ -12,7 +12,6 @@ import { ProblemError, badRequest } from '../../../../edge/problems.ts'
 import { enumParameter, integerParameter, type IntegerRange } from '../../../../edge/query.ts'
 import { checkTopicName } from '../../../../edge/topic-cache.ts'
 import type { BrokerRequest } from '../../../../edge/upstream/brokers.ts'
-import { changeBy } from '../../../../edge/upstream/relay.ts'
 import {
   invalidResponse,
   jsonOf,

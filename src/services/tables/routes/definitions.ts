@@ -1,7 +1,7 @@
 // Lists, creates, changes, describes and deletes tables. A table is a topic, so these handlers work
 // on the Upstream port and need the same rights as Kafka's admin requests.
 import type { Context } from 'hono'
-import { callerOf, checkAllowed, may } from '../../../../edge/auth/guard.ts'
+import { callerOf, changeBy, checkAllowed, may } from '../../../../edge/auth/guard.ts'
 import { readBody } from '../../../../edge/body.ts'
 import { callOf } from '../../../../edge/deadline.ts'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
@@ -10,7 +10,6 @@ import { JSON_TYPE } from '../../../../edge/media-types.ts'
 import { ProblemError, badRequest, type Problem } from '../../../../edge/problems.ts'
 import { PARTITION_MAX } from '../../../../edge/query.ts'
 import { readSetting } from '../../../../edge/routes/topics.ts'
-import { changeBy } from '../../../../edge/upstream/relay.ts'
 import { ErrorCode } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import type { Call, NewTopicInfo, TopicCondition, TopicInfo } from '../../../ports/upstream.ts'
