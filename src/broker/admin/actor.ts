@@ -11,10 +11,10 @@ import { authorOf, demandAuthor } from '../../cluster/security/revoked.ts'
 import type { Settings } from '../../config/settings.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogLevels, Telemetry } from '../../ports/telemetry.ts'
+import type { Requester } from '../../ports/upstream.ts'
 import { CLUSTER_NAME, ResourceType } from '../../security/acl/acl.ts'
-import type { Denial, Rights } from '../../security/acl/guard.ts'
+import { denialOf, type Denial, type Rights } from '../../security/acl/guard.ts'
 import { NO_AUDIT, type Audit } from '../../security/audit/audit-event.ts'
-import type { Identity } from '../../security/identity.ts'
 import type { GroupCoordinator } from '../../services/groups/core/coordinator.ts'
 import type { QueueStateService } from '../../services/queues/broker/state/service.ts'
 import type { TransactionService } from '../../services/transactions/broker/service.ts'
@@ -38,7 +38,7 @@ export interface AdminDeps {
   readonly settings: Settings
   readonly controller: ControllerApi
   /** See `ClusterMember.controllerFor`. */
-  readonly controllerFor: (identity: Identity) => ControllerApi
+  readonly controllerFor: (by: Requester) => ControllerApi
   readonly audit: Audit
   readonly authentication: Authentication
   readonly partitions: Partitions
@@ -48,7 +48,7 @@ export interface AdminDeps {
   readonly transactions: { service(): Promise<TransactionService> }
   readonly balancer: Pick<Balancer, 'rebalance'>
   /** Goes on with the buckets that are ahead of the disks. */
-  readonly adopt: (isDryRun: boolean) => Promise<readonly Outcome[]>
+  readonly adopt: (isDryRun: boolean, controller: ControllerApi) => Promise<readonly Outcome[]>
   /** Lists the placeholders of a partition whose records no store has. */
   readonly findLosses: (query: LossQuery | null | undefined) => Promise<LossReport>
   readonly scrubber: Pick<Scrubber, 'verify' | 'poll'>
@@ -99,9 +99,49 @@ export function demandGuarded({ access, image }: Actor<'image'>): void {
   throw new KafkaError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, text)
 }
 
-/** Catches up with the metadata, and throws if that has ended the login of the request. */
+type Right = Parameters<Rights['allows']>
+
+/** The rights of a request that may change the metadata. */
+export type UsedRights = Rights & Required<Requester>
+
+/**
+ * Returns the same rights. Their `verify` throws if one that they have allowed is gone. An isolated
+ * broker admits a request under old metadata, so each change runs it under confirmed metadata.
+ */
+export function remembering(access: Rights): UsedRights {
+  const used: Right[] = []
+  const { identity, action, isEnabled } = access
+  const noted = (right: Right, isAllowed: boolean): boolean => {
+    if (isAllowed && isEnabled) used.push(right)
+    return isAllowed
+  }
+  const verify = (): void => {
+    const lost = used.find((right) => !access.allows(...right))
+    if (lost === undefined) return
+    const [operation, resourceType, name = CLUSTER_NAME] = lost
+    access.record({ operation, resourceType, name }, false)
+    const { errorCode, errorMessage } = denialOf(identity, operation, resourceType)
+    throw new KafkaError(errorCode, errorMessage)
+  }
+  return {
+    identity,
+    action,
+    isEnabled,
+    allows: (...right) => noted(right, access.allows(...right)),
+    check: (...right) => noted(right, access.check(...right)),
+    denial(...right) {
+      const denial = access.denial(...right)
+      noted(right, denial === null)
+      return denial
+    },
+    record: (attempt, isAllowed) => access.record(attempt, isAllowed),
+    verify: isEnabled ? verify : undefined,
+  }
+}
+
+/** Catches up with the metadata, and throws if that has ended the request's login or a right. */
 export async function catchUpAs(
-  { identity }: Rights,
+  by: Requester,
   {
     member,
     log,
@@ -110,9 +150,10 @@ export async function catchUpAs(
     readonly log: { readonly fresh: { catchUp(): Promise<void> } }
   },
 ): Promise<void> {
-  const author = authorOf(member.image().security, identity)
+  const author = authorOf(member.image().security, by.identity)
   await log.fresh.catchUp()
   demandAuthor(member.image().security, author)
+  by.verify?.()
 }
 
 /** Returns the result of a refused resource, or null if there is no denial. */

@@ -12,7 +12,7 @@ import { GroupAdmin } from '../../services/groups/broker/admin/groups.ts'
 import { QueueGroupAdmin } from '../../services/queues/broker/admin.ts'
 import { TransactionAdmin } from '../../services/transactions/broker/admin/coordinated.ts'
 import { AclAdmin } from './acls.ts'
-import type { AdminDeps } from './actor.ts'
+import { remembering, type AdminDeps } from './actor.ts'
 import { ClusterAdmin } from './cluster.ts'
 import { PartitionAdmin } from './partitions.ts'
 import { QuotaAdmin } from './quotas.ts'
@@ -37,9 +37,10 @@ export interface Admin {
   readonly cluster: ClusterAdmin
 }
 
-/** Returns the Admin of one request. `access` names the principal and the audited action. */
-export function adminFor(deps: AdminDeps, access: Rights): Admin {
-  const actor = { ...deps, access, controller: deps.controllerFor(access.identity) }
+/** Returns the Admin of one request. `rights` names the principal and the audited action. */
+export function adminFor(deps: AdminDeps, rights: Rights): Admin {
+  const access = remembering(rights)
+  const actor = { ...deps, access, controller: deps.controllerFor(access) }
   return {
     topics: new TopicAdmin(actor),
     partitions: new PartitionAdmin(actor),

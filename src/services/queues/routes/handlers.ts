@@ -1,7 +1,7 @@
 // Handles the requests of queue workers. The gateway checks the rights and charges the quotas. A
 // broker holds the leases, so a standalone gateway forwards the request and keeps nothing.
 import type { Context } from 'hono'
-import { callerOf, checkAllowed } from '../../../../edge/auth/guard.ts'
+import { callerOf, changeBy, checkAllowed } from '../../../../edge/auth/guard.ts'
 import { readBody } from '../../../../edge/body.ts'
 import type { GatewayDeps } from '../../../../edge/deps.ts'
 import { JsonReader } from '../../../../edge/json/json-reader.ts'
@@ -110,11 +110,13 @@ export async function handleDeadChange(
 ): Promise<Response> {
   const queue = queueOf(context)
   const { queues } = deps
-  const request = { path: pathOf(queue, `dead/${verb}`), isIdempotent: false, call: {} }
+  const call = changeBy(context)
+  const { by, headers } = call
+  const request = { path: pathOf(queue, `dead/${verb}`), isIdempotent: false, headers, call }
   const count =
     queues === undefined
       ? jsonOf(await forward(deps, request))['count']
-      : await (verb === 'retry' ? queues.retryDead(queue) : queues.dropDead(queue))
+      : await (verb === 'retry' ? queues.retryDead(queue, by) : queues.dropDead(queue, by))
   if (count !== null) return context.json({ count }, 200, HEADERS)
   throw new ProblemError({
     status: 409,
