@@ -43,6 +43,8 @@ beforeAll(async () => {
         'journal.file.bytes': String(2 ** 22),
         'cache.bytes': String(2 ** 24),
         'disk.reserve.bytes': '0',
+        // Each poll would add to the sizes.
+        'audit.topic.enable': 'false',
         'balance.ignored.bytes': '20000',
         'balance.excluded.topics': 'pair',
         'host.label': id === 1 ? 'a' : 'b',
