@@ -85,6 +85,8 @@ test('topic create warns if retention ends before a segment would go cold', asyn
 test('topic lock deletes no record by the settings that it adds', async () => {
   await stage.ok('topic create forever --config retention.ms=-1')
   expect(await stage.fails('topic lock forever --retention 1y --yes')).toContain('would delete')
+  await stage.ok('topic create unpoliced --config cleanup.policy=')
+  expect(await stage.fails('topic lock unpoliced --retention 1y --yes')).toContain('would delete')
   await stage.ok('topic create keyed --config cleanup.policy=compact')
   expect(await stage.fails('topic lock keyed --retention 1y --yes')).toContain('compaction')
 })

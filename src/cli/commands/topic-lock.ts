@@ -56,11 +56,13 @@ export function lockCommand(io: Io): Command {
         const valueOf = (key: string): string => before.find((one) => one.name === key)?.value ?? ''
         if (valueOf('cleanup.policy').includes('compact'))
           throw new UsageError(`Cannot lock ${name}: compaction replaces its segments`)
-        const keptMs = Number(valueOf(RETENTION))
+        const deletes = valueOf('cleanup.policy').includes('delete')
+        const keptMs = deletes ? Number(valueOf(RETENTION)) : -1
         if (keptMs < 0 || keptMs > retentionMs) {
+          const policy = deletes ? '' : ' and cleanup.policy=delete'
           throw new UsageError(
             `Cannot lock ${name}: --retention would delete records that it keeps now; if that is ` +
-              `your intent, first lower its ${RETENTION}=${keptMs}`,
+              `your intent, first set ${RETENTION}=${retentionMs}${policy}`,
           )
         }
         const own: Settings = [
