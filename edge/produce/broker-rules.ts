@@ -54,13 +54,17 @@ export function checkBatch(tools: Tools, topic: CachedTopic, batch: IntakeBatch)
 function rulesOf({ clock, decompressedMax }: Tools, topic: CachedTopic): BatchRules {
   const { settings } = topic.info
   const isAppendTime = wordOf(settings, 'message.timestamp.type') === 'logappendtime'
+  const isLocked = !['', 'none'].includes(wordOf(settings, 'tier.lock.mode'))
   return {
     maxBytes: topic.batchBytesMax,
     decompressedMax,
     recordBytesMax: Number(settings['max.decompressed.message.bytes'] ?? Infinity),
     compacted: topic.isCompacted,
     timestampType: isAppendTime ? 'append' : 'create',
-    beforeMaxMs: Number(settings['message.timestamp.before.max.ms'] ?? Infinity),
+    beforeMaxMs: Math.min(
+      Number(settings['message.timestamp.before.max.ms'] ?? Infinity),
+      isLocked ? Number(settings['retention.ms']) : Infinity,
+    ),
     afterMaxMs: Number(settings['message.timestamp.after.max.ms'] ?? AFTER_MS_MAX),
     nowMs: clock.wallMs(),
     produceVersion: PRODUCE_VERSION,

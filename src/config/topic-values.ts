@@ -136,7 +136,11 @@ export const topicValues = (
     messageBytesMax: number('max.message.bytes'),
     recordBytesMax: number('max.decompressed.message.bytes'),
     timestampType: text('message.timestamp.type') as TopicSettings['timestampType'],
-    timestampBeforeMaxMs: number('message.timestamp.before.max.ms'),
+    // Retention would delete an older record before it gets a lock.
+    timestampBeforeMaxMs: Math.min(
+      number('message.timestamp.before.max.ms'),
+      lockMode === 'none' ? Infinity : number('retention.ms'),
+    ),
     timestampAfterMaxMs: number('message.timestamp.after.max.ms'),
     compressionType: text('compression.type') as TopicSettings['compressionType'],
     ackAfter: ackAfter as TopicSettings['ackAfter'],

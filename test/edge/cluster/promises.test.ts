@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import type { StandaloneOptions } from '../../../edge/standalone-gateway.ts'
 import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import { replacing } from '../../../edge/deps.ts'
+import { LOCKED_SETTINGS } from '../../../src/cluster/decide/keeping.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { Api } from '../../broker/requests.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
@@ -234,6 +235,22 @@ describe('the limits of a write in the intake', () => {
       settings,
     )
   })
+
+  test('refuse a record that a locked topic would delete before its lock', () =>
+    HttpFixture.run(async (stage, cluster) => {
+      const lock = { 'tier.lock.mode': 'compliance', 'retention.ms': '86400000' }
+      const configs = { ...Object.fromEntries(LOCKED_SETTINGS), ...lock }
+      await cluster.client.createTopic('ledger', { configs })
+      await cluster.sleep(3_000)
+      const aged = (ageMs: number): Promise<number> => {
+        const record = { value: 'a', timestamp: Math.floor(cluster.clock.wallMs()) - ageMs }
+        return statusOf(records(gatewayOf(stage), 'ledger', record))
+      }
+      expect([await aged(86_000_000), await aged(87_000_000)]).toEqual([200, 400])
+      await outage(cluster, async () => {
+        expect([await aged(86_000_000), await aged(87_000_000)]).toEqual([202, 400])
+      })
+    }))
 
   test("refuse a record for the registry's topic", () =>
     HttpFixture.run(async (stage, cluster) => {
