@@ -1,6 +1,6 @@
 // A lifecycle rule freezes objects of a real broker's archive. Commands and gateways must go on
 // past them and name the remedy, and the remedy must work.
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { openMemoryStore } from '../../adapters/object-store/memory.ts'
 import { GATEWAY_LIMITS, createGateway } from '../../edge/gateway.ts'
 import { standaloneDeps } from '../../edge/standalone-gateway.ts'
@@ -148,6 +148,17 @@ test('a thaw does not count a missing segment as readable', async () => {
   expect(JSON.parse(out)).toMatchObject({ readable: 2 })
   expect(err).toContain('1 objects are not in the bucket')
 })
+
+test('a reset to a time names the thaw, also if the topic has stopped uploading', async () => {
+  const at = ['--bootstrap', `${broker.address.host}:${broker.address.port}`]
+  const alter = (value: boolean) =>
+    runCli(['topic', 'alter', 'orders', '--config', `remote.storage.enable=${value}`, ...at])
+  expect(await alter(false)).toMatchObject({ code: 0 })
+  onTestFinished(async () => void (await alter(true)))
+  freeze(...segments)
+  const reset = ['group', 'reset', 'readers', '--topic', 'orders', '--to', '2020-01-01', ...at]
+  expect((await runCli(reset)).err).toMatch(/offline.*tier thaw orders/)
+}, 120_000)
 
 test('a later thaw extends an earlier one, and a look at the progress does not', async () => {
   freeze(segments[0], segments[1])

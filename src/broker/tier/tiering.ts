@@ -263,8 +263,7 @@ export class Tiering {
         background,
         random: () => this.#ports.crypto.random(),
         isKnown: (error) => this.tier.failureLog.wasLogged(error),
-        archives: () =>
-          Array.from(tieredPartitions(partitions)).flatMap(({ tier }) => tier.scrubbed),
+        archives: () => Array.from(this.#served(partitions)).flatMap(({ tier }) => tier.scrubbed),
       },
       {
         intervalMs: values.tierScrubMs,
@@ -429,7 +428,7 @@ export class Tiering {
 
   /** Returns why a reader of the topic waits for a thaw on this broker, or null. */
   offlineOf(topicName: string, partitions: Partitions): string | null {
-    for (const { tier } of tieredPartitions(partitions))
+    for (const { tier } of archivedPartitions(partitions))
       if (tier.owner.topicName === topicName && tier.reads.offline) return tier.reads.offline
     return null
   }
