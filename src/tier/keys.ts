@@ -23,6 +23,7 @@
 //   <xx>/<topicId>/<partition>/times/                 see times/time-index.ts
 //   <xx>/<topicId>/<partition>/past/                  see compacted/past.ts
 //   <xx>/<topicId>/<partition>/scrub/<base>           see audit/ledger.ts
+//   <xx>/<topicId>/<partition>/scrub/damage           see audit/known-damage.ts
 //   <xx>/<topicId>/aside/                             see rewind/aside.ts
 //   <xx>/<topicId>/iceberg/                           see services/iceberg/core/head.ts
 //
@@ -134,6 +135,9 @@ export const ledgerPrefix = (identity: ArchiveIdentity): string =>
 /** Key of the part of that ledger that begins at an offset. */
 export const ledgerKey = (identity: ArchiveIdentity, base: number): string =>
   ledgerPrefix(identity) + padded(base)
+
+/** Key of the damage that the scrubber has found in a partition. */
+export const damageKey = (identity: ArchiveIdentity): string => `${ledgerPrefix(identity)}damage`
 
 /** The key fields of a segment object. */
 export interface SegmentName {

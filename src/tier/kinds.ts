@@ -71,7 +71,7 @@ const KEPT = /^\w{2}\/[\w-]{36}\/\d+\/kept$/
 const TIMES = /^\w{2}\/[\w-]{36}\/\d+\/times\//
 const ASIDE = /\/aside\/\d+-\d+\//
 const PAST = /\/past\/\d+-\d+\//
-const LEDGER = /^\w{2}\/[\w-]{36}\/\d+\/scrub\/\d+$/
+const LEDGER = /^\w{2}\/[\w-]{36}\/\d+\/scrub\/(\d+|damage)$/
 
 /** Returns the kind of an object, or null if this version writes no such key. */
 export function kindOf(key: string): ObjectKind | null {

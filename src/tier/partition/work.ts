@@ -28,6 +28,9 @@ const keeping = lazy(() => import('../keeping/keeper.ts'))
 
 const NOTHING: Uploaded = { segments: 0, bytes: 0 }
 
+const hasDueDamage = ({ damage, tierStore }: ArchiveReplica): boolean =>
+  damage.isDue && tierStore.claimed
+
 /** The tasks of one partition. Each names `Tier` as its owner. */
 export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
   readonly #state: ArchiveState
@@ -85,7 +88,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
       }),
       this.#primaryTask({
         isSerial: false,
-        hasWork: () => state.replicas.active().some(({ damage }) => damage.isDue),
+        hasWork: () => !state.isForeign && state.replicas.active().some(hasDueDamage),
         step: () => done(this.#checkDamage()),
       }),
     ]
@@ -201,7 +204,7 @@ export class ArchiveWork<Tier extends ScrubbedArchive & Retryable> {
   }
 
   async #checkDamage(): Promise<void> {
-    const due = this.#state.replicas.active().filter(({ damage }) => damage.isDue)
+    const due = this.#state.replicas.active().filter(hasDueDamage)
     await Promise.all(due.map(({ damage }) => damage.check()))
   }
 

@@ -23,6 +23,8 @@ const withMail = (run: (cluster: SimCluster) => Promise<void>) =>
   })
 
 const verdictOf = (cluster: SimCluster) => cluster.machine(1).broker.probes.verdict()
+const kindsOf = async (cluster: SimCluster): Promise<string[]> =>
+  (await verdictOf(cluster)).problems.map(({ kind }) => kind)
 const firstKey = ({ bucket }: SimCluster, kind: string): string =>
   must(
     bucket.keys().find((key) => kindOf(key) === kind),
@@ -48,6 +50,49 @@ test.each([
     expect((await verdictOf(cluster)).problems).toEqual([])
   }),
 )
+
+test.each([{ 'remote.storage.enable': 'false' }, { 'remote.log.copy.disable': 'true' }])(
+  'An archive that gets no more segments is still scrubbed (%o)',
+  (stop) =>
+    withMail(async (cluster) => {
+      await alter(cluster, 'mail', stop)
+      cluster.bucket.lose(firstKey(cluster, 'segment'))
+      await cluster.sleep(SCRUB_MS + 60_000)
+      expect(await kindsOf(cluster)).toEqual(['damaged-archive'])
+    }),
+)
+
+test.each(['lose', 'flip'] as const)('The next leader knows the damage at once (%s)', (harm) =>
+  withMail(async (cluster) => {
+    const key = firstKey(cluster, 'segment')
+    const bytes = new Uint8Array(must(cluster.bucket.peek(key), 'Its bytes'))
+    cluster.bucket[harm](key)
+    await cluster.sleep(SCRUB_MS + 60_000)
+    const restarted = async (): Promise<string[]> => {
+      await cluster.machine(1).stop()
+      await cluster.machine(1).start()
+      await cluster.sleep(10_000)
+      return kindsOf(cluster)
+    }
+    expect(await restarted()).toEqual(['damaged-archive'])
+    await cluster.bucket.connect().put(key, bytes)
+    expect(await restarted()).toEqual([])
+    expect(cluster.bucket.keys().filter((one) => one.endsWith('/damage'))).toEqual([])
+  }),
+)
+
+test('A move to a cold class does not count as a repair', () =>
+  withMail(async (cluster) => {
+    const key = firstKey(cluster, 'segment')
+    cluster.bucket.flip(key)
+    await cluster.sleep(SCRUB_MS + 60_000)
+    // On S3, a move is a copy.
+    const store = cluster.bucket.connect()
+    await store.put(key, new Uint8Array(must(cluster.bucket.peek(key), 'Its bytes')))
+    await store.keep?.(key, { kind: 'move', storageClass: 'DEEP_ARCHIVE' })
+    await cluster.sleep(60_000)
+    expect(await kindsOf(cluster)).toEqual(['damaged-archive'])
+  }))
 
 test('The verdict warns of a segment without its lock', () =>
   withMail(async (cluster) => {
