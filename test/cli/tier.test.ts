@@ -191,11 +191,30 @@ describe('tier recover', () => {
     expect((await tier('recover', ...store)).out).toContain('every manifest is intact')
   })
 
-  test('warns if the archive then starts later', async () => {
+  test.each([
+    ['asks if a moment shows that the first segment had not expired', false, 1],
+    ['warns of a later start without a moment', true, 0],
+  ])('%s', async (_, lacksMoments, wanted) => {
     const copy = copyOfBucket()
     for (const kind of [/\/head$/, /\.seg$/]) fs.rmSync(must(copy.files(kind).sort()[0], 'A file'))
-    const { code, err } = await tier('recover', '--store', `file://${copy.there}`)
-    expect([code, err]).toEqual([0, expect.stringContaining('no segment before offset 20')])
+    if (lacksMoments) for (const file of copy.files(/\/moments\//)) fs.rmSync(file)
+    const store = ['--store', `file://${copy.there}`]
+    const { code, err } = await tier('recover', ...store)
+    expect([code, err]).toEqual([wanted, expect.stringContaining('no segment before offset 20')])
+    expect((await tier('recover', ...store, '--skip-lost')).code).toBe(0)
+  })
+
+  test.each([
+    [/\/head$/, /warning: no head of history-0 names 3 /],
+    [/\/(head|seg\/.*)$/, /warning: .* no archive .*: history/],
+  ])('is not the only tool that tells of a recent loss of %s', async (lost, warning) => {
+    const copy = copyOfBucket()
+    for (const file of copy.files(lost)) fs.rmSync(file)
+    const store = ['--store', `file://${copy.there}`]
+    expect((await tier('verify', ...store)).err).toMatch(warning)
+    const to = fs.mkdtempSync(join(folder, 'next-'))
+    const mirrored = await tier('mirror', ...store, '--to', `file://${to}`)
+    expect(mirrored.err).toMatch(warning)
   })
 
   test('names a loss in a dry run, in its refusal, and when it accepts it', async () => {

@@ -177,7 +177,10 @@ test('copyBucket() keeps newer metadata in the target, although the source has n
     )
     expect((await newestImage({ store: to, crypto }))?.topicNames()).toContain('later')
     expect(keysOf(cluster.bucket, 'gone')).toEqual([])
-    expect(warnings).toEqual([expect.stringContaining('is ahead of')])
+    expect(warnings).toEqual([
+      expect.stringContaining('is ahead of'),
+      expect.stringContaining('no archive'),
+    ])
   }))
 
 test('copyBucket() names damaged objects in each run, and copies all others', () =>

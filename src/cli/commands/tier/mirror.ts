@@ -277,7 +277,8 @@ async function copyDiskless(copy: Copy): Promise<void> {
 async function copyArchives(copy: Copy): Promise<void> {
   const { from: store, crypto, image, options, result } = copy
   const { topic, scan = false } = options
-  const lost = image === null ? [] : await findLostHeads({ store, crypto, image, topic })
+  const warn = (text: string): void => copy.warn?.(text)
+  const lost = image === null ? [] : await findLostHeads({ store, crypto, image, topic }, warn)
   for (const { text } of lost) result.faults.push(`In ${store.traits.url}, ${text}`)
   if (lost.length > 0) copy.deletions.length = 0
   for await (const head of archives({ store, crypto }, { scan })) {

@@ -6,6 +6,7 @@ import { isLockedTopic } from '../../../cluster/decide/keeping.ts'
 import { holdRefusal } from '../../../cluster/holds.ts'
 import { ClusterImage, NO_CONFIGS } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
+import { newestMoment, type Moment } from '../../../services/restore/core/moments.ts'
 import type { SegmentEntry } from '../../../tier/manifest/entry.ts'
 import { periodsOf } from '../../../tier/repair/distrust.ts'
 import { rangeText } from '../../../tier/repair/skip.ts'
@@ -29,6 +30,12 @@ interface RecoverFlags extends StoreFlags {
   readonly dryRun?: true
   readonly skipLost?: true
   readonly ignoreHolds?: true
+}
+
+/** The bucket's newest records of the cluster. */
+interface Known {
+  readonly image: ClusterImage
+  readonly moment: Moment | null
 }
 
 /** The `tier recover` command. */
@@ -71,7 +78,8 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
           json,
           empty: `every ${offline.count > 0 ? 'other ' : ''}manifest is intact`,
         })
-        const risks = risksOf(found, image).join('; ')
+        const known = { image, moment: await newestMoment(tools, generation) }
+        const risks = risksOf(found, known).join('; ')
         if (risks !== '' && flags.dryRun !== true && flags.skipLost !== true) {
           throw new OperatingError(
             'refused',
@@ -80,11 +88,9 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
           )
         }
         if (risks !== '') await io.err.write(`warning: ${risks}\n`)
-        for (const text of found.flatMap((plan) =>
-          isLocked(image, plan.owner) ? [] : startRisk(plan),
-        ))
+        for (const text of found.flatMap((plan) => startRisk(plan, known, 'possible')))
           await io.err.write(`warning: ${text}\n`)
-        if (flags.dryRun !== true && flags.ignoreHolds !== true) checkHolds(found, image)
+        if (flags.dryRun !== true && flags.ignoreHolds !== true) checkHolds(found, known)
         if (flags.dryRun === true || found.length === 0) {
           offline.check('not examined')
           return
@@ -100,10 +106,20 @@ export function recoverCommand(io: Io, services: NonNullable<Services['tier']>):
 const isLocked = (image: ClusterImage, { topicId }: RecoveryPlan['owner']): boolean =>
   isLockedTopic(image.topicById(topicId)?.configs ?? NO_CONFIGS)
 
-/** Leaders take the head's start. A lost first segment looks like an expired one. */
-function startRisk({ owner, entries, logStart, lost }: RecoveryPlan): string[] {
+/**
+ * Describes a later start, which leaders then take, if its loss has this `certainty`. Only a moment
+ * tells a lost first segment from an expired one. An attacker may forge that of a locked topic.
+ */
+function startRisk(
+  { owner, entries, logStart, lost }: RecoveryPlan,
+  { image, moment }: Known,
+  certainty: 'likely' | 'possible',
+): string[] {
   const start = Math.min(entries[0]?.base ?? logStart, lost[0]?.from ?? Infinity)
-  if (start <= logStart) return []
+  const positions = moment?.topics.find(({ id }) => id === owner.topicId)?.positions
+  const reached = isLocked(image, owner) ? 0 : positions?.[owner.partition]?.start
+  if (start <= Math.max(logStart, reached ?? 0)) return []
+  if (certainty !== (reached === undefined ? 'possible' : 'likely')) return []
   return [
     `${owner.topicName}-${owner.partition} has no segment before offset ${start}, so brokers ` +
       'delete any earlier records that they still have',
@@ -111,24 +127,26 @@ function startRisk({ owner, entries, logStart, lost }: RecoveryPlan): string[] {
 }
 
 /** Throws if a plan gives up records of a held topic. Brokers then delete what is left of them. */
-function checkHolds(plans: readonly RecoveryPlan[], image: ClusterImage): void {
+function checkHolds(plans: readonly RecoveryPlan[], known: Known): void {
+  const { image } = known
   for (const plan of plans) {
     const topic = image.topicById(plan.owner.topicId)
     const refusal = topic && holdRefusal(image, topic)
-    if (!refusal || risksOf([plan], image).length + startRisk(plan).length === 0) continue
+    const risks = [...risksOf([plan], known), ...startRisk(plan, known, 'possible')]
+    if (!refusal || risks.length === 0) continue
     const remedy = 'Copy its objects and its readable records, and then pass --ignore-holds'
     throw new OperatingError('refused', `Nothing was changed: ${refusal.message} ${remedy}`)
   }
 }
 
 /** Describes everything that `--skip-lost` would accept. */
-function risksOf(plans: readonly RecoveryPlan[], image: ClusterImage): string[] {
+function risksOf(plans: readonly RecoveryPlan[], known: Known): string[] {
   const gaps = plans.flatMap(({ lost }) => lost).map(rangeText)
   const names = plans.flatMap(({ owner, mayBeUnfinished }) =>
     mayBeUnfinished ? [`${owner.topicName}-${owner.partition}`] : [],
   )
   const risks = gaps.length > 0 ? [`no segment has offsets ${gaps.join(' and ')}`] : []
-  risks.push(...plans.filter(({ owner }) => isLocked(image, owner)).flatMap(startRisk))
+  risks.push(...plans.flatMap((plan) => startRisk(plan, known, 'likely')))
   const doubts = plans.flatMap(({ doubtful }) => doubtful).map(rangeText)
   if (doubts.length > 0)
     risks.push(`a rewind or a restore may have taken back offsets ${doubts.join(' and ')}`)

@@ -77,6 +77,8 @@ export interface Verified {
   readonly offlineRanges: string[]
   /** An offline object of another kind is one. */
   readonly findings: AuditFinding[]
+  /** The losses that an unfinished upload could explain. */
+  readonly warnings: string[]
   /** The names of the archived topics, by id. */
   readonly archived: Map<string, string>
 }
@@ -140,6 +142,7 @@ export const nothingVerified = (): Verified => {
     offline: 0,
     offlineRanges: [],
     findings: [],
+    warnings: [],
     archived: new Map(),
   }
 }
@@ -201,7 +204,8 @@ async function checkArchives(audit: Audit): Promise<void> {
   }
   if (image === null) return
   const search = { ...audit, image, topic: audit.options.topic, nowMs: audit.clock.wallMs() }
-  for (const { topic, ...finding } of await findLostHeads(search)) {
+  const warn = (text: string): void => void result.warnings.push(text)
+  for (const { topic, ...finding } of await findLostHeads(search, warn)) {
     result.archived.set(topic.id, topic.name)
     result.findings.push(finding)
   }
@@ -329,6 +333,7 @@ export function verifyCommand(io: Io, services: NonNullable<Services['tier']>): 
         })
         await verifyBucket({ ...tools, store }, { ...flags, topic }, result)
         progress.clear()
+        for (const text of result.warnings) await io.err.write(`warning: ${text}\n`)
         const isEmpty = result.archived.size + result.findings.length === 0
         // This throws for a mistyped name, which has no findings either.
         if (topic !== undefined && isEmpty) await ownersOf(tools, topic)

@@ -2,8 +2,8 @@
 // look like orphans: a copy would omit them, and a restored broker would delete them.
 //
 // A crash also leaves segments beyond a head, but only from the cluster's last minutes. Times prove
-// no crash, because a copied bucket has new ones. They only decide whether a command fails.
-import { gatewayFactsOf } from '../../../cluster/gateway-routing.ts'
+// no crash, because a copied bucket has new ones. They only decide whether a command fails or warns.
+import { gatewayFactsOf, restoresOf } from '../../../cluster/gateway-routing.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
 import { MAIN_STORE } from '../../../config/broker-values.ts'
@@ -16,6 +16,7 @@ import { listObjects, listUnordered } from '../../../tier/bucket/bulk-operations
 import * as keys from '../../../tier/keys.ts'
 import { archiveEnd } from '../../../tier/manifest/manifest.ts'
 import { isTrusted, periodsOf } from '../../../tier/repair/distrust.ts'
+import { newestMoment } from '../core/moments.ts'
 
 /** A partition's first head follows its first segments within this time. */
 const FIRST_UPLOAD_MS = 60_000
@@ -48,11 +49,42 @@ interface Search extends AuditPorts {
   readonly nowMs?: number
 }
 
-/** Returns the lost heads in the order of their keys. It lists the segments of each archive. */
-export const findLostHeads = async (search: Search): Promise<LostHead[]> =>
-  (await findUnnamed(search)).flatMap(({ head, mayBeUnfinished }) => (mayBeUnfinished ? [] : head))
+/** Returns the lost heads, and warns of the losses that an unfinished upload could explain. */
+export async function findLostHeads(
+  search: Search,
+  warn: (text: string) => void,
+): Promise<LostHead[]> {
+  const found = await findUnnamed(search)
+  for (const { head } of found.filter(({ mayBeUnfinished }) => mayBeUnfinished))
+    warn(`${head.text}, unless a broker is uploading them`)
+  const names = await unarchivedTopics(search, found)
+  if (names.length > 0) {
+    const text = 'these topics have records, but no archive of some partitions'
+    warn(`${text}, which is normal only until their first upload: ${names.join(', ')}`)
+  }
+  return found.flatMap(({ head, mayBeUnfinished }) => (mayBeUnfinished ? [] : head))
+}
 
-/** Like `findLostHeads`, but also returns the segments that a crash may have left. */
+/** The topics that lack the head of a partition whose records the newest moment expects here. */
+async function unarchivedTopics(search: Search, known: readonly Unnamed[]): Promise<string[]> {
+  const { store, image } = search
+  const moment = await newestMoment(search, restoresOf(image))
+  const told = new Set(known.map(({ head }) => head.key))
+  const expected = (moment?.topics ?? [])
+    .filter(({ id, name }) => image.topicById(id) !== undefined && (search.topic ?? name) === name)
+    .flatMap(({ id: topicId, name, positions }) =>
+      positions.flatMap(({ isCopied, start, end }, partition) =>
+        isCopied && start < end ? { name, key: keys.headKey({ topicId, partition }) } : [],
+      ),
+    )
+  const names = new Set<string>()
+  await forEachConcurrent(expected, READS_MAX, async ({ name, key }) => {
+    if (!told.has(key) && (await store.head(key)) === null) names.add(name)
+  })
+  return [...names].sort()
+}
+
+/** Returns the segments beyond heads, in the order of the heads' keys. It lists each archive. */
 export async function findUnnamed(search: Search): Promise<Unnamed[]> {
   const { store, image } = search
   const { store: own = MAIN_STORE, inherited = {} } = gatewayFactsOf(image) ?? {}

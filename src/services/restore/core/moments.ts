@@ -146,6 +146,13 @@ export async function readMoment(
   }
 }
 
+/** Reads the newest moment. Returns null if there is none of the life `generation`. */
+export async function newestMoment(ports: MomentPorts, generation: number): Promise<Moment | null> {
+  const newest = (await listMoments(ports.store)).at(-1)
+  const moment = newest === undefined ? null : await readMoment(ports, newest.key)
+  return moment?.generation === generation ? moment : null
+}
+
 /** Gives another store the moments of `from`, in place of its older and its `isVoid` ones. */
 export async function copyMoments(
   from: ObjectStore,
