@@ -1,6 +1,6 @@
-// Deliberate bugs in the time index, the scrubber, the intake, the removal of archives and the
-// restore after an attack. Each names the test that must fail with it. tested.test.ts
-// checks that.
+// Deliberate bugs in the time index, the scrubber, the keeper, the intake, the removal and recovery
+// of archives, and the restore after an attack. Each names the test that must fail with it.
+// tested.test.ts checks that.
 import type { Mutant } from './load.ts'
 
 /** A bug, and the file and the start of the name of its test. */
@@ -23,6 +23,10 @@ const indexer = testedIn('tier/times/indexer')
 const scrubber = testedIn('tier/audit/scrubber')
 const rescue = testedIn('services/restore/rescue')
 const drain = testedIn('tier/intake/drain')
+const damage = testedIn('tier/audit/known-damage')
+const keeper = testedIn('tier/keeping/keeper')
+const commands = testedIn('cli/tier')
+const DAMAGE = 'tier/audit/known-damage'
 const SCAN = 'tier/audit/content-scan'
 const RESCUE = 'services/restore/broker/rescue/rescue'
 
@@ -81,6 +85,64 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     SCAN,
     "row.state !== 'changed' &&",
     '',
+  ),
+  'next-leader-forgets-damage': damage(
+    'The next leader knows the damage',
+    DAMAGE,
+    'place.archive.owner.epoch === 0',
+    'true',
+  ),
+  'move-counts-as-repair': damage('A move to a cold class', DAMAGE, ' && !isMoved', ''),
+  'verdict-hides-damage': damage(
+    'The cluster is degraded from the scrub',
+    'tier/audit/scrubber',
+    'isHarmful(finding)) archive.damage',
+    'false) archive.damage',
+  ),
+  'stopped-archive-is-not-scrubbed': damage(
+    'An archive that gets no more segments',
+    'broker/tier/tiering',
+    'Array.from(this.#served(partitions))',
+    'Array.from(tieredPartitions(partitions))',
+  ),
+  'stopped-archive-names-no-thaw': testedIn('cli/tier-offline')(
+    'a reset to a time names the thaw',
+    'broker/tier/tiering',
+    'const { tier } of archivedPartitions(partitions)',
+    'const { tier } of tieredPartitions(partitions)',
+  ),
+  'move-outruns-lacking-store': keeper(
+    'wait for a listed store that the broker lacks',
+    'tier/partition/work',
+    'state.replicas.unknown.length > 0',
+  ),
+  'lock-ignores-earlier-segments': keeper(
+    'last until retention deletes the segment',
+    'tier/keeping/rules',
+    'Math.min(reachedMs,',
+    'Math.min(newestMs,',
+  ),
+  'returned-segment-stays-unlocked': keeper(
+    'cover a segment that a user has put back',
+    'tier/keeping/keeper',
+    'pass?.redo(manifest, base, modifiedMs) === true',
+  ),
+  'locked-topic-takes-expired-records': testedIn('edge/cluster/promises')(
+    'refuse a record that a locked topic would delete',
+    'config/topic-values',
+    "lockMode === 'none' ? Infinity",
+    'true ? Infinity',
+  ),
+  'recovery-ignores-holds': testedIn('services/holds/commands')(
+    'A recovery gives up no held records',
+    'cli/commands/tier/recover',
+    'flags.ignoreHolds !== true',
+  ),
+  'recovery-takes-loss-for-expiry': commands(
+    'asks if a moment shows',
+    'cli/commands/tier/recover',
+    'positions?.[owner.partition]?.start',
+    'Infinity',
   ),
   'rescue-trusts-forgeries': rescue(
     'is not misled by a forged cluster.json',
