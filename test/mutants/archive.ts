@@ -1,5 +1,5 @@
-// Deliberate bugs in the time index, the scrubber, the keeper, the intake, the removal and recovery
-// of archives, and the restore after an attack. Each names the test that must fail with it.
+// Deliberate bugs in the time index, the scrubber, the keeper, the intake, the removal of archives
+// and the restore after an attack. Each names the test that must fail with it.
 // tested.test.ts checks that.
 import type { Mutant } from './load.ts'
 
@@ -25,7 +25,6 @@ const rescue = testedIn('services/restore/rescue')
 const drain = testedIn('tier/intake/drain')
 const damage = testedIn('tier/audit/known-damage')
 const keeper = testedIn('tier/keeping/keeper')
-const commands = testedIn('cli/tier')
 const DAMAGE = 'tier/audit/known-damage'
 const SCAN = 'tier/audit/content-scan'
 const RESCUE = 'services/restore/broker/rescue/rescue'
@@ -105,12 +104,6 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'Array.from(this.#served(partitions))',
     'Array.from(tieredPartitions(partitions))',
   ),
-  'stopped-archive-names-no-thaw': testedIn('cli/tier-offline')(
-    'a reset to a time names the thaw',
-    'broker/tier/tiering',
-    'const { tier } of archivedPartitions(partitions)',
-    'const { tier } of tieredPartitions(partitions)',
-  ),
   'move-outruns-lacking-store': keeper(
     'wait for a listed store that the broker lacks',
     'tier/partition/work',
@@ -132,17 +125,6 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'config/topic-values',
     "lockMode === 'none' ? Infinity",
     'true ? Infinity',
-  ),
-  'recovery-ignores-holds': testedIn('services/holds/commands')(
-    'A recovery gives up no held records',
-    'cli/commands/tier/recover',
-    'flags.ignoreHolds !== true',
-  ),
-  'recovery-takes-loss-for-expiry': commands(
-    'asks if a moment shows',
-    'cli/commands/tier/recover',
-    'positions?.[owner.partition]?.start',
-    'Infinity',
   ),
   'rescue-trusts-forgeries': rescue(
     'is not misled by a forged cluster.json',

@@ -15,7 +15,16 @@ export interface Setup {
 /** Returns the tests of a file by name. A test that takes a table runs all its rows. */
 async function testsOf(entry: string, { edits, packages }: Setup): Promise<Tests> {
   const tests: Tests = new Map()
-  const add = (name: string, run: () => unknown): unknown => tests.set(name, run)
+  const cleanups: (() => unknown)[] = []
+  const afterEach = (cleanUp: () => unknown): unknown => cleanups.push(cleanUp)
+  const add = (name: string, run: () => unknown): unknown =>
+    tests.set(name, async () => {
+      try {
+        await run()
+      } finally {
+        for (const cleanUp of cleanups) await cleanUp()
+      }
+    })
   const table =
     (spreads: boolean) =>
     (rows: readonly unknown[]) =>
@@ -26,7 +35,7 @@ async function testsOf(entry: string, { edits, packages }: Setup): Promise<Tests
       })
   const it = Object.assign(add, { each: table(true), for: table(false) })
   const describe = (_: string, define: () => void): void => define()
-  const vitest = { describe, expect, it, onTestFinished, test: it, vi }
+  const vitest = { afterEach, describe, expect, it, onTestFinished, test: it, vi }
   await loadMutant(entry, edits, { vitest, ...packages })
   return tests
 }
