@@ -48,6 +48,8 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   /** The ends to which links have truncated its partitions, the earliest first. */
   readonly rewinds: readonly Rewind[]
   readonly batchBytesMax: number
+  /** The age of the oldest record that it takes. */
+  readonly ageMsMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
   /** Whether retention leaves each key's last value. */
@@ -69,7 +71,9 @@ export function layoutOf({
   rewinds = [],
   settings,
 }: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
-  const isOn = (setting: string): boolean => settings[setting]?.trim().toLowerCase() === 'true'
+  const has = (setting: string, word = /true/i): boolean => word.test(settings[setting] ?? '')
+  // A lock is governance or compliance. Its topic takes no record that is past the retention.
+  const isLocked = has('tier.lock.mode', /ance/i)
   return {
     id,
     originalId,
@@ -77,12 +81,18 @@ export function layoutOf({
     partitions,
     rewinds,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
+    ageMsMax: has('message.timestamp.type', /append/i)
+      ? Infinity
+      : Math.min(
+          Number(settings['message.timestamp.before.max.ms'] ?? Infinity),
+          isLocked ? Number(settings['retention.ms']) : Infinity,
+        ),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
-    isCompacted: settings['cleanup.policy']?.includes('compact') === true,
+    isCompacted: has('cleanup.policy', /compact/),
     keepsKeys: settings['cleanup.policy'] === 'compact',
-    isTable: isOn('table.enable'),
-    isValidated: isOn('confluent.value.schema.validation'),
-    isTiered: isOn(TIERED) || settings['storage.mode']?.includes('bucket') === true,
+    isTable: has('table.enable'),
+    isValidated: has('confluent.value.schema.validation'),
+    isTiered: has(TIERED) || has('storage.mode', /bucket/),
   }
 }
 

@@ -16,6 +16,8 @@ const BATCH_WEIGHT_BYTES = 2048
 const TABLE_KEY_BYTES_MAX = 4096
 /** A schema's encoding can be larger than the JSON, so such batches leave room. */
 const HELD_SHARE = 1 / 8
+/** A record that passes its topic's age limit before the commit would fail the whole commit. */
+const AGE_SHARE = 0.999
 
 /** A record that is encoded with the commit. */
 export interface Held {
@@ -111,6 +113,8 @@ export class Outbox {
     if (key === null && topic.isCompacted)
       throw new TypeError(`'${topic.name}' needs a key: set one with groupBy`)
     if (topic.isTable) checkTableKey(key)
+    else if (record.timestamp < Date.now() - topic.ageMsMax * AGE_SHARE)
+      throw new RangeError('The timestamp is too old for the topic')
     const partition =
       key === null
         ? Math.max(0, record.origin.partition) % topic.partitions
