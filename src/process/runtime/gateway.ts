@@ -5,6 +5,7 @@ import { StratalogError, isRetriable } from '../../client/error.ts'
 import { authorized, baseOf, errorOf } from '../../client/transport.ts'
 import type { ConnectOptions, RequestOptions } from '../../client/transport.ts'
 import { ProcessorError, messageOf } from '../core/error.ts'
+import { decodeText } from '../core/values.ts'
 import { Alarm } from './alarm.ts'
 
 const TIMEOUT_MS = 30_000
@@ -96,7 +97,7 @@ export class Gateway {
 
   async json<T>(path: string, call: Call): Promise<T> {
     const { bytes } = await this.send(path, call)
-    return JSON.parse(new TextDecoder().decode(bytes) || 'null') as T
+    return JSON.parse(decodeText(bytes) || 'null') as T
   }
 
   /** An optional request is given up after a short wait for a quota. */

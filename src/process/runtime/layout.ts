@@ -72,8 +72,6 @@ export function layoutOf({
   settings,
 }: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
   const has = (setting: string, word = /true/i): boolean => word.test(settings[setting] ?? '')
-  // A lock is governance or compliance. Its topic takes no record that is past the retention.
-  const isLocked = has('tier.lock.mode', /ance/i)
   return {
     id,
     originalId,
@@ -85,7 +83,8 @@ export function layoutOf({
       ? Infinity
       : Math.min(
           Number(settings['message.timestamp.before.max.ms'] ?? Infinity),
-          isLocked ? Number(settings['retention.ms']) : Infinity,
+          // Governance and compliance refuse a record that is past the retention.
+          has('tier.lock.mode', /ance/i) ? Number(settings['retention.ms']) : Infinity,
         ),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: has('cleanup.policy', /compact/),

@@ -5,7 +5,7 @@ import type { NewOffset } from '../../client/transact.ts'
 import type { Target, Written } from '../core/graph.ts'
 import { NO_HEADERS } from '../core/record.ts'
 import { partitionOf } from '../core/shuffle.ts'
-import { exceeds } from '../core/values.ts'
+import { encodeText, exceeds } from '../core/values.ts'
 import { BatchBuilder, sizeAlone, type Content } from './batches.ts'
 import type { Layout, TopicLayout } from './layout.ts'
 
@@ -162,7 +162,7 @@ export class Outbox {
       const hasKeys = registry !== undefined && this.#layout.keyed.has(topic)
       return { topic, partition, ...registry, ...(hasKeys && { keySchema: 'latest' }) }
     })
-    const head = new TextEncoder().encode(`${JSON.stringify({ group, offsets, batches })}\n`)
+    const head = encodeText(`${JSON.stringify({ group, offsets, batches })}\n`)
     const parts = [head, ...this.#encoded.map(({ builder }) => builder.finish())]
     const body = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
     let at = 0
