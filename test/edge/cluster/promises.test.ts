@@ -249,6 +249,9 @@ describe('the limits of a write in the intake', () => {
       expect([await aged(86_000_000), await aged(87_000_000)]).toEqual([200, 400])
       await outage(cluster, async () => {
         expect([await aged(86_000_000), await aged(87_000_000)]).toEqual([202, 400])
+        // The drain takes a record that has passed the limit since its acknowledgement.
+        expect(await aged(86_399_000)).toBe(202)
+        await cluster.sleep(2_000)
       })
     }))
 

@@ -2,8 +2,11 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { LOCKED_SETTINGS } from '../../../src/cluster/decide/keeping.ts'
+import { buildBatch } from '../../../src/record/builder.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
+import { alter } from '../../simulator/directed/support.ts'
 import { deleteTopic, hold, reasons, release } from '../../simulator/holds/requests.ts'
+import { TOOLS } from '../../simulator/records.ts'
 import {
   COMPACTED,
   SMALL,
@@ -198,6 +201,21 @@ test('A reversal warns that the saved records of a locked topic have no lock', (
     expect(cutover?.warnings.filter((text) => text.includes('lock'))).toEqual([
       expect.stringMatching(/no lock.*: mail\.unmirrored-1$/),
     ])
+  }))
+
+test('A locked mirror copies a record that is past its retention', () =>
+  regions({ brokers: 1 }, async (east, west) => {
+    await east.client.createTopic('mail', { configs: { 'retention.ms': '9999999' } })
+    await produce(east, 'mail', ['a'])
+    await link(west, east)
+    await alter(west, 'mail', LOCKED)
+    const record = { key: null, value: new TextEncoder().encode('old'), timestampMs: 1 }
+    await produce(east, 'mail', buildBatch([record], {}, TOOLS))
+    await west.until(async () => (await committed(west, 'mail')).length === 2)
+    await end(west, 'failover')
+    await expect(produce(west, 'mail', buildBatch([record], {}, TOOLS))).rejects.toThrow(
+      /TIMESTAMP/,
+    )
   }))
 
 test('A source that has no lock cannot extend the locks of its mirror', () =>
