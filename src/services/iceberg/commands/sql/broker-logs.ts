@@ -5,7 +5,11 @@ import { KafkaError } from '../../../../base/errors.ts'
 import { operation } from '../../../../kafka-connection/dialer.ts'
 import type { Client } from '../../../../manage/client/client.ts'
 import { fetchRecords } from '../../../../manage/client/records/fetcher.ts'
-import { resolvePosition, type Position } from '../../../../manage/client/records/offsets.ts'
+import {
+  explainOffline,
+  resolvePosition,
+  type Position,
+} from '../../../../manage/client/records/offsets.ts'
 import { topicSettings } from '../../../../manage/client/admin/topics.ts'
 import { check, leaderCode, retrying } from '../../../../manage/client/retry.ts'
 import type { Place, Span, SpanQuery } from '../../../../ports/upstream.ts'
@@ -48,10 +52,16 @@ export const brokerLogs = (client: Client, tools: RecordTools): Logs => ({
       return { partition, from: span?.from ?? from, end: Math.min(span?.to ?? to, to), to }
     }
     for (let left = ranges; left.length > 0;) {
-      const spans = await Promise.all(left.map(nextOf))
+      const spans = await Promise.all(left.map(nextOf)).catch((error: unknown) =>
+        explainOffline(client, topic, error),
+      )
       const starts = new Map(spans.map(({ partition, from }) => [partition, from]))
       const ends = new Map(spans.map(({ partition, end }) => [partition, end]))
-      yield* fetchRecords(client, tools, { topic, starts, ends, isolation: 'committed' })
+      try {
+        yield* fetchRecords(client, tools, { topic, starts, ends, isolation: 'committed' })
+      } catch (error) {
+        await explainOffline(client, topic, error)
+      }
       // The fetcher ends quietly after an interrupt, and a part must not pass for the whole.
       client.stopped.throwIfAborted()
       left = spans.map((span) => ({ ...span, from: span.end })).filter(({ from, to }) => from < to)
