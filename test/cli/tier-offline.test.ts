@@ -13,6 +13,7 @@ import { Settings } from '../../src/config/settings.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import type { ObjectStore } from '../../src/ports/object-store.ts'
 import { firstObjects } from '../../src/tier/bucket/bulk-operations.ts'
+import { MOMENTS_PREFIX } from '../../src/tier/keys.ts'
 import { commandStore } from '../../src/tier/store/layers.ts'
 import { Client, batchOf, openBroker } from '../broker/fixture.ts'
 import { createTopic, fetch as fetchFrom, listOffset, produce } from '../broker/requests.ts'
@@ -160,6 +161,13 @@ test('a reset to a time names the thaw, also if the topic has stopped uploading'
   expect((await runCli(reset)).err).toMatch(/offline.*tier thaw orders/)
 }, 120_000)
 
+test('a query through the brokers names the thaw', async () => {
+  freeze(...segments)
+  const at = ['--bootstrap', `${broker.address.host}:${broker.address.port}`]
+  const { err } = await runCli(['query', 'select count(*) from orders', ...at], { services })
+  expect(err).toMatch(/offline.*tier thaw orders/)
+}, 120_000)
+
 test('a later thaw extends an earlier one, and a look at the progress does not', async () => {
   freeze(segments[0], segments[1])
   const daysLeft = (): number =>
@@ -234,6 +242,19 @@ test('a copy that lacks offline segments does not pass as whole', async () => {
   keepings.clear()
   expect(await tier('tier mirror --to s3://target')).toMatchObject({ code: 0 })
   expect(await tier('tier verify', 's3://target')).toMatchObject({ code: 0 })
+})
+
+test('a frozen moment hides no archive', async () => {
+  // No moment of the broker is newer.
+  const last = `${MOMENTS_PREFIX}${'9999'.padStart(20, '0')}-1-${'0'.repeat(16)}`
+  await raw.put(last, new Uint8Array(1))
+  onTestFinished(async () => void (await raw.delete([last])))
+  freeze(last)
+  expect((await tier('tier verify')).out).toMatch(/verified 3 segments/)
+  expect(await tier('tier recover')).toMatchObject({ code: 0 })
+  target = openMemoryStore()
+  expect(await tier('tier mirror --to s3://target')).toMatchObject({ code: 1 })
+  expect(await keysOf(target)).toEqual(expect.arrayContaining(segments))
 })
 
 test('a frozen head has its own message, and a thaw brings it back for good', async () => {

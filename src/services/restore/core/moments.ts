@@ -7,7 +7,7 @@
 //
 // Other numbers are unsigned varints. Strings and lists start with their length.
 import { hex } from '../../../base/bytes.ts'
-import { FormatError } from '../../../base/errors.ts'
+import { FormatError, isOffline } from '../../../base/errors.ts'
 import type { Reader } from '../../../base/reader.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
@@ -146,10 +146,14 @@ export async function readMoment(
   }
 }
 
-/** Reads the newest moment. Returns null if there is none of the life `generation`. */
+/** Reads the newest moment. Returns null unless it is readable, and of the life `generation`. */
 export async function newestMoment(ports: MomentPorts, generation: number): Promise<Moment | null> {
   const newest = (await listMoments(ports.store)).at(-1)
-  const moment = newest === undefined ? null : await readMoment(ports, newest.key)
+  if (newest === undefined) return null
+  const moment = await readMoment(ports, newest.key).catch((error: unknown) => {
+    if (!isOffline(error)) throw error
+    return null
+  })
   return moment?.generation === generation ? moment : null
 }
 
