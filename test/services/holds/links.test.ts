@@ -29,6 +29,7 @@ import {
   brokerOf,
 } from '../links/regions.ts'
 import { stopped, topicIn } from '../links/regions.ts'
+import { create, merged, offer } from '../links/shared/fixture.ts'
 
 const has = (cluster: SimCluster, topic: string, ...wanted: string[]): Promise<void> =>
   cluster.until(async () => (await reasons(cluster, topic)).join() === wanted.join())
@@ -182,6 +183,17 @@ test("A lock or a class is each cluster's own choice, and does not follow a link
     await link(west, east)
     const followed = brokerOf(west).member.image().topicByName('mail')?.configs
     expect(Object.keys(own).filter((name) => followed?.has(name))).toEqual(['retention.ms'])
+  }))
+
+test('A hold on a shared table warns that the other cluster lacks it', () =>
+  regions({ brokers: 1 }, async (east, west) => {
+    await create(east, 'siblings')
+    const warnings = async () => (await hold(east, 'table', 'Doe')).warnings.join()
+    expect(await warnings()).not.toContain('shared')
+    await offer(west, east)
+    await offer(east, west)
+    await merged(west, east)
+    expect(await warnings()).toContain('table is shared')
   }))
 
 const LOCKED = {

@@ -8,6 +8,7 @@ import { orKafkaError } from '../../../broker/admin/request-error.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { holdsOf } from '../../../cluster/holds.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
+import { roleOf } from '../../../cluster/links/state.ts'
 import { isHiddenTopic } from '../../../cluster/topic-name.ts'
 import { HOLD_PREFIX, Operation, ResourceType } from '../../../security/acl/acl.ts'
 import type { Rights } from '../../../security/acl/guard.ts'
@@ -74,9 +75,15 @@ export class HoldService {
     const holds = holdsOf(member.image(), name)
     const hold = holds.find((one) => one.id === id)
     if (hold === undefined) throw invalid('The hold has just been released.')
-    const local = `${name} is not archived, so a restore would bring back none of its records`
-    const isArchiving = settings.topic(topic.configs).isArchiving
-    return { hold, holds, warnings: isArchiving ? warnings : [...warnings, local] }
+    const gaps: string[] = []
+    if (!settings.topic(topic.configs).isArchiving)
+      gaps.push(`${name} is not archived, so a restore would bring back none of its records`)
+    const { shares = {} } = roleOf(member.image(), topic.id) ?? {}
+    if (Object.values(shares).some(({ state }) => state !== 'ended'))
+      gaps.push(
+        `${name} is shared, and the hold covers only this cluster; set it in the others too`,
+      )
+    return { hold, holds, warnings: [...warnings, ...gaps] }
   }
 
   /** Releases the hold `id`. Without one, the topic must have one hold, and it the caller's. */
