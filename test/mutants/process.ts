@@ -166,6 +166,11 @@ export const RULE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     "settings['cleanup.policy'] === 'compact'",
     'true',
   ),
+  'old-result-fails-its-commit': losses(
+    'a result that is too old',
+    'runtime/outbox',
+    'record.timestamp < Date.now() - topic.ageMsMax * AGE_SHARE',
+  ),
   'reset-repeats-in-silence': losses(
     'a reset names an input that has the',
     'admin',

@@ -3,6 +3,7 @@ import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { Format, Processor } from '../../src/process/process.ts'
+import { layoutOf } from '../../src/process/runtime/layout.ts'
 import { runCli } from '../support/cli.ts'
 import { SMALL, Fixture, type Options } from './fixture.ts'
 
@@ -41,6 +42,38 @@ test.each<Format>(['text', 'json', 'registry'])('siblings are not read as %s', a
   await carts.merge('ada', (all) => all.flat().sort())
   expect(await copy({ deadLetters: `${stage.name}-dead` })).toMatchObject({ deadLetters: 1 })
   expect(await stage.lines(2)).toEqual(['ada ["tea"]', 'ada ["jam","tea"]'])
+})
+
+test('a result that is too old for its topic fails alone', async () => {
+  const stage = new Fixture(broker)
+  const configEntries = [{ name: 'message.timestamp.before.max.ms', value: '3600000' }]
+  const brokers = [`127.0.0.1:${broker.kafka.port}`]
+  const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING }).admin()
+  await admin.createTopics({ topics: [{ topic: stage.output, configEntries }] })
+  await admin.disconnect()
+  // The second record could pass the limit before its commit.
+  const ages = [3_000_000, 3_597_000, 9_000_000, 0]
+  await stage.log.produce(
+    stage.input,
+    ages.map((ms) => ({ value: 'a', timestamp: Date.now() - ms })),
+  )
+  const copy = (options?: Options) => {
+    const app = stage.app(options)
+    app.from(stage.input).to(stage.output)
+    return drain(app)
+  }
+  await expect(copy()).rejects.toMatchObject({ step: `to(${stage.output})`, offset: 1 })
+  expect(await copy({ deadLetters: `${stage.name}-dead` })).toMatchObject({ deadLetters: 2 })
+  expect(await stage.records()).toHaveLength(2)
+})
+
+test.each([
+  [{ 'tier.lock.mode': 'Compliance' }, 1_000_000],
+  [{ 'tier.lock.mode': 'none' }, Infinity],
+  [{ 'tier.lock.mode': 'governance', 'message.timestamp.type': 'LogAppendTime' }, Infinity],
+])('a topic with %j takes results for %d ms', (own, ageMsMax) => {
+  const settings = { 'retention.ms': '1000000', ...own }
+  expect(layoutOf({ id: 'a', name: 'a', partitions: 1, settings })).toMatchObject({ ageMsMax })
 })
 
 test('a deleted output table stops the program until a reset', async () => {

@@ -6,7 +6,6 @@ import { afterAll, describe, expect, test, vi } from 'vitest'
 import { Prng } from '../../src/base/prng.ts'
 import { startBroker } from '../../src/main.ts'
 import type { Processor } from '../../src/process/process.ts'
-import { layoutOf } from '../../src/process/runtime/layout.ts'
 import { runCli } from '../support/cli.ts'
 import { eventually } from '../support/wait.ts'
 import { randomCase } from './programs.ts'
@@ -402,33 +401,6 @@ describe('a record that throws', () => {
       expect(await stage.admin.describe(stage.name)).toMatchObject({ state: 'stopped', lag: 0 })
     },
   )
-
-  test('may be a result that is too old for its topic', async () => {
-    const stage = new Fixture(broker)
-    const configEntries = [{ name: 'message.timestamp.before.max.ms', value: '3600000' }]
-    const admin = kafka.admin()
-    await admin.createTopics({ topics: [{ topic: stage.output, configEntries }] })
-    await admin.disconnect()
-    // The second record could pass the limit before its commit.
-    await events(stage, 0, Date.now() - 3_000_000, Date.now() - 3_597_000, 1000, Date.now())
-    const copy = (options?: Options) => {
-      const app = stage.app(options)
-      app.from(stage.input).to(stage.output)
-      return drain(app)
-    }
-    await expect(copy()).rejects.toMatchObject({ step: `to(${stage.output})`, offset: 1 })
-    expect(await copy({ deadLetters: `${stage.name}-dead` })).toMatchObject({ deadLetters: 2 })
-    expect(await stage.records()).toHaveLength(2)
-  })
-
-  test.each([
-    [{ 'tier.lock.mode': 'Compliance' }, 1_000_000],
-    [{ 'tier.lock.mode': 'none' }, Infinity],
-    [{ 'tier.lock.mode': 'governance', 'message.timestamp.type': 'LogAppendTime' }, Infinity],
-  ])('is too old for a topic with %j after %d ms', (own, ageMsMax) => {
-    const settings = { 'retention.ms': '1000000', ...own }
-    expect(layoutOf({ id: 'a', name: 'a', partitions: 1, settings })).toMatchObject({ ageMsMax })
-  })
 
   test('in an asynchronous effect is not committed', async () => {
     const stage = new Fixture(broker)
