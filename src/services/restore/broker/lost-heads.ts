@@ -2,7 +2,7 @@
 // look like orphans: a copy would omit them, and a restored broker would delete them.
 //
 // A crash also leaves segments beyond a head, but only from the cluster's last minutes. Times prove
-// no crash, because a copied bucket has new ones. They only decide whether a command fails or warns.
+// no crash, because a copied bucket has new ones. They only decide if a command fails or warns.
 import { gatewayFactsOf, restoresOf } from '../../../cluster/gateway-routing.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
