@@ -5,7 +5,7 @@ import type { NewOffset } from '../../client/transact.ts'
 import type { Target, Written } from '../core/graph.ts'
 import { NO_HEADERS } from '../core/record.ts'
 import { partitionOf } from '../core/shuffle.ts'
-import { exceeds } from '../core/values.ts'
+import { encodeText, exceeds } from '../core/values.ts'
 import { BatchBuilder, sizeAlone, type Content } from './batches.ts'
 import type { Layout, TopicLayout } from './layout.ts'
 
@@ -16,6 +16,8 @@ const BATCH_WEIGHT_BYTES = 2048
 const TABLE_KEY_BYTES_MAX = 4096
 /** A schema's encoding can be larger than the JSON, so such batches leave room. */
 const HELD_SHARE = 1 / 8
+/** A record that passes its topic's age limit before the commit would fail the whole commit. */
+const AGE_SHARE = 0.999
 
 /** A record that is encoded with the commit. */
 export interface Held {
@@ -111,6 +113,8 @@ export class Outbox {
     if (key === null && topic.isCompacted)
       throw new TypeError(`'${topic.name}' needs a key: set one with groupBy`)
     if (topic.isTable) checkTableKey(key)
+    else if (record.timestamp < Date.now() - topic.ageMsMax * AGE_SHARE)
+      throw new RangeError('The timestamp is too old for the topic')
     const partition =
       key === null
         ? Math.max(0, record.origin.partition) % topic.partitions
@@ -158,7 +162,7 @@ export class Outbox {
       const hasKeys = registry !== undefined && this.#layout.keyed.has(topic)
       return { topic, partition, ...registry, ...(hasKeys && { keySchema: 'latest' }) }
     })
-    const head = new TextEncoder().encode(`${JSON.stringify({ group, offsets, batches })}\n`)
+    const head = encodeText(`${JSON.stringify({ group, offsets, batches })}\n`)
     const parts = [head, ...this.#encoded.map(({ builder }) => builder.finish())]
     const body = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0))
     let at = 0

@@ -2,8 +2,11 @@
 import { expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { LOCKED_SETTINGS } from '../../../src/cluster/decide/keeping.ts'
+import { buildBatch } from '../../../src/record/builder.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
+import { alter } from '../../simulator/directed/support.ts'
 import { deleteTopic, hold, reasons, release } from '../../simulator/holds/requests.ts'
+import { TOOLS } from '../../simulator/records.ts'
 import {
   COMPACTED,
   SMALL,
@@ -26,6 +29,7 @@ import {
   brokerOf,
 } from '../links/regions.ts'
 import { stopped, topicIn } from '../links/regions.ts'
+import { create, merged, offer } from '../links/shared/fixture.ts'
 
 const has = (cluster: SimCluster, topic: string, ...wanted: string[]): Promise<void> =>
   cluster.until(async () => (await reasons(cluster, topic)).join() === wanted.join())
@@ -181,6 +185,17 @@ test("A lock or a class is each cluster's own choice, and does not follow a link
     expect(Object.keys(own).filter((name) => followed?.has(name))).toEqual(['retention.ms'])
   }))
 
+test('A hold on a shared table warns that the other cluster lacks it', () =>
+  regions({ brokers: 1 }, async (east, west) => {
+    await create(east, 'siblings')
+    const warnings = async () => (await hold(east, 'table', 'Doe')).warnings.join()
+    expect(await warnings()).not.toContain('shared')
+    await offer(west, east)
+    await offer(east, west)
+    await merged(west, east)
+    expect(await warnings()).toContain('table is shared')
+  }))
+
 const LOCKED = {
   ...Object.fromEntries(LOCKED_SETTINGS),
   'tier.lock.mode': 'compliance',
@@ -198,6 +213,21 @@ test('A reversal warns that the saved records of a locked topic have no lock', (
     expect(cutover?.warnings.filter((text) => text.includes('lock'))).toEqual([
       expect.stringMatching(/no lock.*: mail\.unmirrored-1$/),
     ])
+  }))
+
+test('A locked mirror copies a record that is past its retention', () =>
+  regions({ brokers: 1 }, async (east, west) => {
+    await east.client.createTopic('mail', { configs: { 'retention.ms': '9999999' } })
+    await produce(east, 'mail', ['a'])
+    await link(west, east)
+    await alter(west, 'mail', LOCKED)
+    const record = { key: null, value: new TextEncoder().encode('old'), timestampMs: 1 }
+    await produce(east, 'mail', buildBatch([record], {}, TOOLS))
+    await west.until(async () => (await committed(west, 'mail')).length === 2)
+    await end(west, 'failover')
+    await expect(produce(west, 'mail', buildBatch([record], {}, TOOLS))).rejects.toThrow(
+      /TIMESTAMP/,
+    )
   }))
 
 test('A source that has no lock cannot extend the locks of its mirror', () =>

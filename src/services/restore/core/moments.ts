@@ -7,7 +7,7 @@
 //
 // Other numbers are unsigned varints. Strings and lists start with their length.
 import { hex } from '../../../base/bytes.ts'
-import { FormatError } from '../../../base/errors.ts'
+import { FormatError, isOffline } from '../../../base/errors.ts'
 import type { Reader } from '../../../base/reader.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
@@ -144,6 +144,17 @@ export async function readMoment(
     onCorrupt?.(error)
     return null
   }
+}
+
+/** Reads the newest moment. Returns null unless it is readable, and of the life `generation`. */
+export async function newestMoment(ports: MomentPorts, generation: number): Promise<Moment | null> {
+  const newest = (await listMoments(ports.store)).at(-1)
+  if (newest === undefined) return null
+  const moment = await readMoment(ports, newest.key).catch((error: unknown) => {
+    if (!isOffline(error)) throw error
+    return null
+  })
+  return moment?.generation === generation ? moment : null
 }
 
 /** Gives another store the moments of `from`, in place of its older and its `isVoid` ones. */
