@@ -113,3 +113,41 @@ test('tier restore previews an earlier time, returns to it and keeps the rest fo
   expect((await tier('export', 'prices', '--delete')).out).toBe('deleted 2 objects\n')
   expect(files(/aside/)).toEqual([])
 })
+
+test('The archive of a topic that came back empty is labelled, exported and deleted', async () => {
+  const [main, copy] = [join(folder, 'former'), join(folder, 'lacking')]
+  const run = (store: string, ...words: string[]) =>
+    runCli(['tier', ...words, '--store', `file://${store}`], { services })
+  const quick = { 'tier.check.interval.ms': '20', 'tier.snapshot.interval.ms': '20' }
+  const lab = await BrokerFixture.disk({ ...quick, 'store.url': `file://${main}` })
+  const client = await lab.client()
+  const configs = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
+  const topic = await createTopic(client, { name: 'prices', configs })
+  await produce(client, topic, batchOf(['old']))
+  await until(
+    async () => (await listOffset(client, topic, EARLIEST_PENDING, { version: 11 })).offset,
+    (offset) => offset >= 1,
+  )
+  await lab.close()
+  // This is the snapshot that the brokers write after a restore from a store without the archive.
+  fs.cpSync(main, copy, { recursive: true, filter: (path) => !path.includes(topic.topicId) })
+  const dataDir = join(folder, 'emptied')
+  expect((await run(copy, 'restore', '--data-dir', dataDir, '--accept-loss')).code).toBe(0)
+  const restored = await BrokerFixture.disk({
+    ...quick,
+    'store.url': `file://${copy}`,
+    'data.dir': dataDir,
+  })
+  const snapshots = (store: string): number => fs.readdirSync(join(store, 'meta')).length
+  await until(
+    () => Promise.resolve(snapshots(copy)),
+    (count) => count > snapshots(main),
+  )
+  await restored.close()
+  fs.cpSync(join(copy, 'meta'), join(main, 'meta'), { recursive: true })
+
+  expect((await run(main, 'ls', '--scan')).out).toMatch(/^prices \(before a restore\) +1 /m)
+  expect((await run(main, 'export', 'prices', '--format', 'raw')).out).toBe('old\n')
+  expect((await run(main, 'export', 'prices', '--delete')).code).toBe(0)
+  expect((await run(main, 'ls', '--scan')).out).not.toContain('prices')
+})

@@ -90,6 +90,34 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     '!isWhole && leftOut <= 0',
     'true',
   ),
+  'restore-reuses-epochs': restore(
+    'names the records that an earlier one',
+    `${RESTORE}/restore`,
+    ') + EPOCHS_SKIPPED',
+    ')',
+  ),
+  'restore-overlooks-old-copy': restore(
+    'from before the last restore',
+    `${RESTORE}/report`,
+    'generation < restoresOf(image)',
+  ),
+  'restore-forgets-spent-ids': restore(
+    'keeps the ids of a deleted registry',
+    `${RESTORE}/metadata`,
+    'DISTRUST_PROPERTY, SPENT_IDS_PROPERTY]',
+    'DISTRUST_PROPERTY]',
+  ),
+  'collector-drops-stranded': restore(
+    'are set aside in the store',
+    'services/diskless/broker/collection/sweeper',
+    '!(await this.#saveStranded(round, restores))',
+  ),
+  'deleted-aside-returns': restore(
+    'stay deleted once',
+    `${RESTORE}/restore`,
+    'await tails.markSaved()',
+    ';',
+  ),
   'copy-keeps-earlier-life': restore(
     'sets aside the records',
     'tier/secondary/copy-archive',

@@ -31,6 +31,8 @@ export interface Aside extends ArchiveIdentity {
   /** The number of the restore, from 1. */
   readonly restore: number
   readonly end: Offset
+  /** Set for the whole archive of a topic that came back empty. It keeps its usual keys. */
+  readonly isFormer?: true
 }
 
 const UPLOAD_POOL_BYTES = 32 * MiB
@@ -46,7 +48,9 @@ export const asideKey = (aside: Aside, key: string): string =>
 
 /** A view of `store` in which the partition's usual keys name the objects of `aside`. */
 export const viewOf = (store: ObjectStore, aside: Aside): ObjectStore =>
-  movedView(store, { usual: topicPrefix(aside.topicId), moved: prefixOf(aside) })
+  aside.isFormer
+    ? store
+    : movedView(store, { usual: topicPrefix(aside.topicId), moved: prefixOf(aside) })
 
 /** Copies the segments of `manifest` from offset `from` on. The head is written last. */
 export async function setAside(
@@ -86,7 +90,22 @@ export async function listAsides(store: ObjectStore, topicId: string): Promise<A
       HEAD.exec(key.substring(prefix.length))?.map(Number) ?? []
     if (partition !== undefined) found.push({ topicId, partition, restore, end: offset(end) })
   }
-  return found.sort((a, b) => a.restore - b.restore || a.partition - b.partition || b.end - a.end)
+  return found.sort((a, b) => a.restore - b.restore || a.partition - b.partition || a.end - b.end)
+}
+
+/** Lists the archives of partitions whose topic has got a new id. */
+export async function listFormer(
+  { store, crypto }: Omit<ArchivePorts, 'pages'>,
+  partitions: readonly ArchiveIdentity[],
+): Promise<Aside[]> {
+  const found: Aside[] = []
+  for (const identity of partitions) {
+    const head = await store.get(headKey(identity))
+    if (head === null) continue
+    const { generation } = readHead(crypto, headKey(identity), identity, head.bytes)
+    found.push({ ...identity, restore: generation + 1, end: offset(0), isFormer: true })
+  }
+  return found
 }
 
 /**

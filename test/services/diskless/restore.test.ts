@@ -353,7 +353,8 @@ test('order objects and packs are encrypted, and count for their key', () => {
       for (const key of bucket.keys()) if (!sharedIn(bucket).includes(key)) bucket.lose(key)
       const keyIds: string[] = []
       await scanKeyUsage(bucket.connect(), (id) => keyIds.push(id))
-      expect(keyIds).toHaveLength(2)
+      // The third is the restore's marker.
+      expect(keyIds).toHaveLength(3)
       expect(keyIds).not.toContain(PLAINTEXT)
     },
   )

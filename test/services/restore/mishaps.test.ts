@@ -3,10 +3,15 @@ import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { copyBucket } from '../../../src/cli/commands/tier/mirror.ts'
 import { verifyBucket } from '../../../src/cli/commands/tier/verify.ts'
+import { SPENT_IDS_PROPERTY } from '../../../src/cluster/topic-name.ts'
+import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import type { RestoreOptions } from '../../../src/services/restore/broker/plan.ts'
 import { isHarmful } from '../../../src/tier/audit/report.ts'
 import { readOwner } from '../../../src/tier/bucket/claim.ts'
-import { goneKey } from '../../../src/tier/keys.ts'
+import { intakeKey, receiptKey } from '../../../src/tier/intake/intake-keys.ts'
+import { encodeReceipts, type Receipt } from '../../../src/tier/intake/receipt.ts'
+import { readReceipts } from '../../../src/tier/intake/waves.ts'
+import { goneKey, topicPrefix } from '../../../src/tier/keys.ts'
 import { kindOf, type ObjectKind } from '../../../src/tier/kinds.ts'
 import { PageCache } from '../../../src/tier/read/page-cache.ts'
 import { asideBatches, listAsides } from '../../../src/tier/rewind/aside.ts'
@@ -17,6 +22,7 @@ import { alter } from '../../simulator/directed/support.ts'
 import { Line } from '../../simulator/histories/line.ts'
 import { TOOLS, decodeBatches } from '../../simulator/records.ts'
 import { restoreTo } from '../../simulator/restored.ts'
+import { wrapped } from '../../support/stores.ts'
 import {
   commit,
   configure,
@@ -72,8 +78,8 @@ function toolsOf(cluster: SimCluster) {
       const { findings } = await verifyBucket({ ...ports, store: bucket.connect() }, {})
       return JSON.stringify(findings.filter(isHarmful))
     },
-    setAside: async () => {
-      const store = bucket.connect()
+    setAside: async (from = bucket) => {
+      const store = from.connect()
       const reading = { ...ports, store, pages: new PageCache(ports.crypto, 1 << 20) }
       const values = []
       for (const aside of await listAsides(store, topicIn(cluster, 't').topicId))
@@ -196,6 +202,98 @@ describe('A restore', () => {
     ),
   )
 
+  test('keeps the ids of a deleted registry spent', () =>
+    story(FAST, {}, async ({ machine, ...it }) => {
+      await machine.broker.member.controller.setProperty(SPENT_IDS_PROPERTY, null, '10')
+      await it.write('a')
+      await it.restore()
+      await machine.start()
+      const body = { schema: '"int"' }
+      const schemas = new Fixture(it.cluster)
+      const { id } = await schemas.request<{ id: number }>('/subjects/s/versions', body)
+      expect(id).toBeGreaterThan(10_000_000)
+    }))
+
+  test('stops at an archive that is lost whole, which would move the cut', () =>
+    story(FAST, {}, async ({ bucket, cluster, ...it }) => {
+      await cluster.client.createTopic('small', { configs: FAST })
+      const topics = ['t', 'small'].map((name) => topicIn(cluster, name))
+      await transact(await producerOf(cluster), topics, 'a')
+      await it.write('bc')
+      it.machine.kill()
+      const prefix = topicPrefix(must(topics[1], 'A topic').topicId)
+      for (const key of bucket.keys(prefix)) bucket.lose(key)
+      await expect(it.restore()).rejects.toThrow(/lacks the archives .* small-0.*accept-loss/)
+      expect(await it.restores()).toBe(0)
+      // A copy lacks the archives that began during its run.
+      await it.mirror(bucket, it.spare)
+      expect((await it.restore({}, it.spare)).warnings.join()).toMatch(/lacks the archives/)
+      expect((await it.restore({ acceptsLoss: true })).warnings.join()).toMatch(/small-0.*--latest/)
+    }))
+
+  test.each([false, true])('reopens a request of the intake. After an interruption: %s', (is) =>
+    story(FAST, {}, async ({ bucket, cluster, machine, ...it }) => {
+      await it.write('a')
+      const { topicId } = topicIn(cluster, 't')
+      machine.wipe()
+      const name = { topicId, madeMs: 1, count: 0, nonce: '0'.repeat(32) }
+      const receipts = [1, 2].map((endOffset): Receipt => {
+        const partitions = [{ partition: 0, baseOffset: endOffset - 1, endOffset }]
+        return { state: 'committed', partitions }
+      })
+      const store = bucket.connect()
+      await store.put(intakeKey(name), new Uint8Array(0))
+      await store.put(receiptKey(name), encodeReceipts(receipts))
+      const failing: ObjectStore = {
+        ...wrapped(store),
+        put: (key, ...rest) =>
+          key === receiptKey(name) ? Promise.reject(new Error('Crash')) : store.put(key, ...rest),
+      }
+      if (is) await expect(restoreTo(cluster, machine, failing)).rejects.toThrow('Crash')
+      await it.restore()
+      expect((await readReceipts(store, name)).map(({ state }) => state)).toEqual([
+        'committed',
+        'pending',
+      ])
+    }),
+  )
+
+  test('names the archives that a secondary store has from before the last restore', () =>
+    story({ ...FAST, 'tier.stores': 'main,far' }, TWO_STORES, async ({ far, cluster, ...it }) => {
+      await it.write('a')
+      const atMs = cluster.clock.wallMs() - 500
+      await it.write('b')
+      await it.restore({ atMs })
+      // A plan ends with its first fault.
+      let isFailing = true
+      const fail = ({ key }: { key: string }) =>
+        isFailing && key.endsWith('.seg') ? (far.faults.plan(fail), 'throttle' as const) : null
+      far.faults.plan(fail)
+      await it.machine.start()
+      await it.write('c')
+      it.machine.kill()
+      isFailing = false
+      const warnings = [expect.stringMatching(/the last restore.*: t$/)]
+      expect(await it.restore({}, far)).toMatchObject({ records: 2, warnings })
+    }))
+
+  test('to a time names the records that an earlier one has lacked', () =>
+    story({ ...FAST, 'tier.stores': 'main,far' }, TWO_STORES, async ({ far, cluster, ...it }) => {
+      const { machine } = it
+      await it.write('a')
+      await it.mirror(it.bucket, it.spare)
+      machine.kill()
+      await machine.start()
+      await it.write('b')
+      const atMs = cluster.clock.wallMs()
+      await it.write('c')
+      await it.restore({}, it.spare)
+      await machine.start()
+      await it.write('d')
+      const { warnings } = await it.restore({ atMs }, far)
+      expect(warnings.join('\n')).toMatch(/may lack records from before that time.*: t$/m)
+    }))
+
   test('skips producer ids although its snapshot is from before the first', () =>
     story(FAST, {}, async (it) => {
       await it.write('a')
@@ -278,7 +376,9 @@ describe('A restore', () => {
       it.machine.kill()
       if (fault === 'lost') bucket.lose(key)
       else await bucket.connect().put(key, old)
-      expect((await it.restore()).warnings).toEqual([expect.stringMatching(/t-0.*tier recover/)])
+      const { warnings } = await it.restore({ acceptsLoss: fault === 'lost' })
+      const more = fault === 'lost' ? [expect.stringMatching(/lacks the archives .* t-0/)] : []
+      expect(warnings).toEqual([expect.stringMatching(/t-0.*tier recover/), ...more])
       await it.machine.start()
       expect(await it.setAside()).toEqual(values)
     }),
@@ -333,6 +433,85 @@ describe('A restored broker', () => {
     }))
 })
 
+describe('Diskless records that a restore has lacked', () => {
+  const BOTH = { ...DISKLESS, 'tier.stores': 'main,far' }
+  const BRIEF = { 'diskless.collect.interval.ms': '1000', 'tier.restore.window.ms': '20000' }
+  const isCollected = (bucket: SimBucket): boolean =>
+    [...bucket.keys('order/00000'), ...bucket.keys('packs/00000')].length === 0
+
+  test.each([false, true])('are set aside in the store that has them. Failover: %s', (has) =>
+    story(BOTH, { ...TWO_STORES, ...BRIEF }, async ({ bucket, far, cluster, machine, ...it }) => {
+      await it.write('a')
+      await it.mirror(bucket, it.spare)
+      // The new leader's epoch equals that of the restore.
+      if (has) machine.kill()
+      if (has) await machine.start()
+      await it.write('bc')
+      await it.restore({}, it.spare)
+      await machine.start()
+      await it.write('d')
+      await cluster.sleep(90_000)
+      expect(isCollected(far)).toBe(true)
+      expect(await it.setAside(far)).toEqual(['b', 'c'])
+      expect(await committed(cluster, 't')).toHaveLength(2)
+    }),
+  )
+
+  test('continue the archive that is set aside, without aborted ones', () =>
+    story(
+      { ...FAST, ...BOTH, 'retention.ms': '-1' },
+      { ...TWO_STORES, ...BRIEF },
+      async ({ bucket, far, cluster, machine, ...it }) => {
+        await it.write('a')
+        await it.mirror(bucket, it.spare)
+        await it.write('b')
+        await alter(cluster, 't', { 'tier.upload.max.lag.ms': null })
+        const producer = await producerOf(cluster)
+        await producer.send(topicIn(cluster, 't'), 'x', [0])
+        await producer.end(false)
+        await it.write('c')
+        await it.restore({}, it.spare)
+        await machine.start()
+        await cluster.sleep(90_000)
+        expect(await it.setAside(far)).toEqual(['b', 'c'])
+      },
+    ))
+
+  test.each(['pack', 'order'] as const)('are set aside if its store has lost their %s', (kind) =>
+    story(BOTH, { ...TWO_STORES, ...BRIEF }, async ({ bucket, far, cluster, ...it }) => {
+      await it.write('abc')
+      bucket.lose(must(keysOf(bucket, kind).at(-2), 'A key'))
+      expect((await it.restore()).warnings.join()).toMatch('loses offsets 1 to 1')
+      await it.machine.start()
+      await cluster.sleep(20_000)
+      expect(await it.setAside(far)).toEqual(['b'])
+    }),
+  )
+
+  test('are set aside for a topic that came back empty', () =>
+    story({ ...DISKLESS, 'tier.stores': 'far' }, { ...TWO_STORES, ...BRIEF }, async (it) => {
+      await it.write('ab')
+      expect((await it.restore()).emptyTopics).toEqual(['t'])
+      await it.machine.start()
+      await it.cluster.sleep(90_000)
+      expect(await it.setAside(it.far)).toEqual(['a', 'b'])
+    }))
+
+  test('stay deleted once the operator has deleted them', () =>
+    story(DISKLESS, BRIEF, async ({ bucket, cluster, ...it }) => {
+      await it.write('a')
+      const atMs = cluster.clock.wallMs() - 500
+      await it.write('b')
+      await it.restore({ atMs })
+      expect(keysOf(bucket, 'asideSegment')).not.toEqual([])
+      for (const key of bucket.keys()) if (key.includes('/aside/')) bucket.lose(key)
+      await it.machine.start()
+      await cluster.sleep(90_000)
+      expect(await it.setAside()).toEqual([])
+      expect(isCollected(bucket)).toBe(true)
+    }))
+})
+
 describe('copyBucket()', () => {
   test('sets aside the records of an earlier life, and drops its moments', () =>
     story(FAST, {}, async ({ bucket, far, cluster, ...it }) => {
@@ -347,6 +526,19 @@ describe('copyBucket()', () => {
       expect(await it.mirror(far, bucket)).toBe('')
       expect(keysOf(bucket, 'asideSegment')).not.toEqual([])
       expect(keysOf(bucket, 'moment')).toEqual(keysOf(far, 'moment'))
+    }))
+
+  test('sets aside the diskless records of an earlier life in a newer copy', () =>
+    story(DISKLESS, {}, async ({ bucket, far, spare, ...it }) => {
+      await it.write('a')
+      await it.mirror(bucket, far)
+      await it.write('bc')
+      await it.mirror(bucket, spare)
+      await it.restore({}, far)
+      await it.machine.start()
+      await it.write('d')
+      expect(await it.mirror(far, spare)).toBe('')
+      expect(await it.setAside(spare)).toEqual(['b', 'c'])
     }))
 
   test('keeps the longer of two asides of one restore', () =>

@@ -1,6 +1,8 @@
 // Registers the `tier` commands and implements `ls`. They access the bucket
 // at `--store URL` directly and need no broker. Credentials come from the environment.
 import { Command } from 'commander'
+import type { ClusterImage } from '../../../cluster/image.ts'
+import { presentId } from '../../../cluster/successors.ts'
 import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { summaryOf, totalsOf, type ArchiveTotals } from '../../../tier/manifest/summary.ts'
 import type { Io } from '../../io.ts'
@@ -8,7 +10,7 @@ import { printRows, type Row } from '../../output.ts'
 import type { Services } from '../../services.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
 import { storageCost } from '../../../tier/cost/cost.ts'
-import { manifestsOf, withStore, withTier, type StoreFlags } from './archives.ts'
+import { manifestsOf, newestImage, withStore, withTier, type StoreFlags } from './archives.ts'
 import { adoptCommand } from './adopt.ts'
 import { doctorCommand } from './doctor.ts'
 import { exportCommand } from './export.ts'
@@ -52,7 +54,9 @@ function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
     .option('--scan', 'find partitions by listing all keys instead of reading the snapshot')
     .option('--cost', 'show the monthly storage cost at list prices')
     .action(async (topic: string | undefined, flags: LsFlags) => {
-      const manifests = await withTier(services, flags, (tools) => manifestsOf(tools, flags, topic))
+      const manifests = await withTier(services, flags, async (tools) =>
+        labelled(await manifestsOf(tools, flags, topic), flags.scan && (await newestImage(tools))),
+      )
       const rows = topic === undefined ? topicRows(manifests) : manifests.map(partitionRow)
       const prices = pricesOf(flags.store)
       const priced = rows.map((row) => ({
@@ -67,6 +71,14 @@ function lsCommand(io: Io, services: NonNullable<Services['tier']>): Command {
       })
     })
 }
+
+/** A topic that a restore has brought back empty keeps its name, but not its former archive. */
+const labelled = (manifests: Manifest[], image?: ClusterImage | null): Manifest[] =>
+  manifests.map((one) =>
+    image && presentId(image, one.topicId) !== one.topicId
+      ? { ...one, topicName: `${one.topicName} (before a restore)` }
+      : one,
+  )
 
 function totalsRow({ segments, records, dataBytes, fromMs, toMs }: ArchiveTotals): Row {
   return { segments, records, bytes: dataBytes, from: timeText(fromMs), to: timeText(toMs) }

@@ -2,22 +2,27 @@
 // order object for that: the disks of a stopped cluster may hold its only placeholders.
 //
 // Brokers may write to the target too. Copied order objects therefore have a suffix, and a pack
-// goes only once the source has shown that no partition needs its era.
+// goes only once the source has shown that no partition needs its era. After a restore, the target
+// may have records that the source never had. Those are set aside first (stranded.ts).
 import { isDamage } from '../../../base/errors.ts'
 import { forEachConcurrent } from '../../../flow/for-each.ts'
 import type { Crypto } from '../../../ports/crypto.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
 import { nextOffset } from '../../../record/header.ts'
 import { deleteKeys, listAll } from '../../../tier/bucket/bulk-operations.ts'
-import { PACKS_PREFIX, headKey } from '../../../tier/keys.ts'
+import { PACKS_PREFIX, headKey, type ArchiveIdentity } from '../../../tier/keys.ts'
 import { readHead } from '../../../tier/manifest/head.ts'
 import { archiveEnd } from '../../../tier/manifest/manifest.ts'
 import { sizesIn, type StorePair } from '../../../tier/secondary/copy-objects.ts'
-import { batchesIn, decodeOrder, listOrders, packsIn, type OrderName, type Piece } from './order.ts'
+import { isLoss } from './expand.ts'
+import { allOrders, batchesIn, decodeOrder, listOrders, packsIn, savedKey } from './order.ts'
+import type { OrderName, Piece } from './order.ts'
 import { eraInKey, isWholePack, packKey, packsPrefix } from './pack.ts'
+import { saveStranded, type Heir } from './stranded.ts'
 
 interface Stores extends StorePair {
   readonly crypto: Crypto
+  readonly warn?: (text: string) => void
 }
 
 /** A life of the cluster, and an era below which its packs are archived. */
@@ -39,6 +44,7 @@ export async function copyTails(
   current: Collected,
 ): Promise<() => Promise<void>> {
   const { crypto, from, to } = stores
+  const earlier = await saveEarlierLives(stores, onFault, current.restores)
   const spare = new Map<string, OrderName>()
   for await (const one of listOrders(to)) if (one.key.endsWith(SUFFIX)) spare.set(one.key, one)
   const present = new Set((await sizesIn(to, PACKS_PREFIX)).keys())
@@ -74,7 +80,44 @@ export async function copyTails(
   await copyPacks(unordered)
   for (const key of unordered)
     if (lost.has(key) && (await from.head(key)) !== null) onFault(`${key} is damaged`)
-  return () => deleteCopies(to, spare, current, rest)
+  for (const [key, { restores }] of spare) if (earlier.get(restores) === false) spare.delete(key)
+  return async () => {
+    await deleteCopies(to, spare, current, rest)
+    for (const life of earlier.keys())
+      if ((await listOrders(to, life).next()).done === true) await to.delete([savedKey(life)])
+  }
+}
+
+/** Returns, for each earlier life with order objects, whether the target's may be deleted. */
+async function saveEarlierLives(
+  { crypto, from, to, warn = () => undefined }: Stores,
+  onFault: (message: string) => void,
+  current: number,
+): Promise<Map<number, boolean>> {
+  const lives = new Map<number, boolean>()
+  const orders = current === 0 ? [] : [...(await allOrders(from)), ...(await allOrders(to))]
+  for (const { restores } of orders) if (restores < current) lives.set(restores, false)
+  const heirOf = async ({ topicId, partition }: ArchiveIdentity): Promise<Heir> => {
+    const identity = { topicId, partition }
+    const found = await from.get(headKey(identity))
+    const head = found && readHead(crypto, headKey(identity), identity, found.bytes)
+    return {
+      ...identity,
+      topicName: head?.topicName ?? topicId,
+      rewinds: [],
+      isKept: head !== null,
+    }
+  }
+  for (const restores of lives.keys()) {
+    try {
+      const sources = { crypto, store: to, stores: [from, to], heirOf, restores, warn }
+      lives.set(restores, await saveStranded(sources))
+    } catch (error) {
+      if (!isLoss(error)) throw error
+      onFault(`Cannot set aside the records of an earlier life: ${error.message}`)
+    }
+  }
+  return lives
 }
 
 /** The batches that the source's archives lack. A new copy's order may name collected packs. */

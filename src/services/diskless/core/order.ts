@@ -55,6 +55,9 @@ const padded = (value: number, digits: number): string => String(value).padStart
 
 const orderPrefix = (restores: number): string => `${ORDER_PREFIX}${padded(restores, 5)}/`
 
+/** An empty object under this key says that a life's ordered batches are archived or set aside. */
+export const savedKey = (restores: number): string => `${orderPrefix(restores)}saved`
+
 /** Returns a view of each batch. Throws `corrupt` like `positionsIn`. */
 export const batchesIn = (stored: Uint8Array): Uint8Array[] =>
   Array.from(positionsIn(stored), (at) => stored.subarray(at, at + batchLength(stored, at)))

@@ -27,7 +27,7 @@ import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partit
 import { SegmentObject } from '../../../tier/upload/segment-object.ts'
 import type { SplicedFile } from '../../../tier/upload/spliced-file.ts'
 import { withGet } from '../../../tier/store/with-get.ts'
-import { allOrders, readOrder, type OrderPorts, type Piece } from './order.ts'
+import { allOrders, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
 import { expandIntact, holeSegment, packsOf, sealed, segmentsOf } from './tail-segments.ts'
@@ -83,6 +83,8 @@ export class Tails {
   /** The segments of the preview, by key. */
   readonly #previews = new Map<string, (from: number, to: number) => Promise<Uint8Array>>()
   readonly #warned = new Set<string>()
+  /** The lives whose order objects were read. */
+  readonly #lives = new Set<number>()
 
   constructor(sources: TailSources) {
     const { store, crypto } = sources
@@ -107,6 +109,7 @@ export class Tails {
     const listed = all.filter(({ restores }) => restores >= sources.restores)
     for (const [restores, objects] of Map.groupBy(listed, (one) => one.restores)) {
       const packs = packsOf(sources, restores)
+      this.#lives.add(restores)
       await forEachConcurrent(objects, READS_MAX, async ({ key, atMs }) => {
         const onDamage = (reason: string): void => sources.warn(`${key} is damaged: ${reason}`)
         for (const piece of await readOrder(sources, key, onDamage)) this.#add(piece, packs, atMs)
@@ -170,6 +173,11 @@ export class Tails {
       }
       throw failure('a broker of the old cluster is still archiving; stop it, or try again')
     })
+  }
+
+  /** Tells the collector that a restore has archived all tails in this store. See stranded.ts. */
+  async markSaved(): Promise<void> {
+    for (const life of this.#lives) await this.#ports.store.put(savedKey(life), new Uint8Array(0))
   }
 
   /** An object may be missing only because the old cluster has archived its records meanwhile. */

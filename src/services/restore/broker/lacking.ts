@@ -3,7 +3,8 @@
 // delete them as orphans, so the restore first sets them aside.
 //
 // A lost head needs the same consent, because `tier recover` can still bring its records back.
-// Segments that a crash may have left without a head need none, and are set aside too.
+// Segments that a crash may have left without a head need none, and are set aside too. An archive
+// that is lost whole needs consent, because the cut would fall back to before its transactions.
 import { must } from '../../../base/assert.ts'
 import { OperatingError } from '../../../base/errors.ts'
 import { partitionKey } from '../../../base/partition-key.ts'
@@ -12,7 +13,9 @@ import type { ClusterImage } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ObjectStore } from '../../../ports/object-store.ts'
-import { headKey, topicPrefix, type ArchiveIdentity } from '../../../tier/keys.ts'
+import { listObjects } from '../../../tier/bucket/bulk-operations.ts'
+import { COPIED_ALL_KEY, MOMENTS_PREFIX, headKey, topicPrefix } from '../../../tier/keys.ts'
+import type { ArchiveIdentity } from '../../../tier/keys.ts'
 import { archiveEnd, type Manifest } from '../../../tier/manifest/manifest.ts'
 import type { RepairPorts } from '../../../tier/repair/gaps.ts'
 import { ManifestRecovery } from '../../../tier/repair/recover.ts'
@@ -20,7 +23,7 @@ import { listLacking } from '../../../tier/secondary/lacking.ts'
 import { copySegments, viewOf } from '../../../tier/rewind/aside.ts'
 import { findUnnamed } from './lost-heads.ts'
 import { isKept } from './metadata.ts'
-import type { RestoreOptions } from './plan.ts'
+import type { Decisions, RestoreOptions } from './plan.ts'
 
 const CONSENT =
   'To go on without them, give --accept-loss, or recovery.accept.loss=true to a broker'
@@ -69,6 +72,40 @@ export async function checkHeads(
     warn(`Uploaded records do not return, and ${fate}: ${head.text}`)
     return keepsId ? identity : []
   })
+}
+
+/** Like `checkLacking`, for the archives that the newest moment has seen and that are gone. */
+export async function checkArchives(
+  store: ObjectStore,
+  image: ClusterImage,
+  { newest, extents }: Decisions,
+  { acceptsLoss = false, isDryRun = false }: RestoreOptions,
+  warn: (message: string) => void,
+): Promise<void> {
+  const names = (newest?.topics ?? []).flatMap(({ id, name, positions }) =>
+    positions.flatMap(({ hasArchive }, index) => {
+      const isKnown = image.topicById(id)?.partitions.has(index) === true
+      return hasArchive && isKnown && !(partitionKey(id, index) in extents)
+        ? `${name}-${index}`
+        : []
+    }),
+  )
+  if (names.length === 0) return
+  const loss = `lacks the archives that the brokers wrote for ${names.sort().join(', ')}`
+  if (!acceptsLoss && !isDryRun && !(await isUnusedCopy(store))) {
+    const remedy = 'get them back from its versions or from a copy'
+    throw new OperatingError('refused', `Cannot restore: this store ${loss}; ${remedy}. ${CONSENT}`)
+  }
+  warn(`This store ${loss}. The cut precedes their transactions, unless you give --latest`)
+}
+
+/** `tier mirror` copies the moments last, so they can know archives that began during its run. */
+async function isUnusedCopy(store: ObjectStore): Promise<boolean> {
+  const mark = await store.head(COPIED_ALL_KEY)
+  if (mark === null) return false
+  return (await listObjects(store, MOMENTS_PREFIX)).every(
+    (one) => one.modifiedMs <= mark.modifiedMs,
+  )
 }
 
 /** Copies the segments beyond the marked and the `unnamed` heads to an aside. It can repeat. */

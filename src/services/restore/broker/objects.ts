@@ -19,7 +19,7 @@ export interface RestoringBucket {
   archives(): Promise<void>
   /** Takes the Iceberg tables back to those ends. */
   tables(): Promise<void>
-  /** A partition's end before its gap. It is known after `archives`. */
+  /** A partition's end before its gaps. It is known after `archives`. */
   endOf(topicId: string, partition: number): number
 }
 

@@ -4,7 +4,7 @@ import { partitionKey } from '../../../base/partition-key.ts'
 import { formerSettings, restoredSettings } from '../../../broker/history/former-defaults.ts'
 import { QUEUE_TOPIC } from '../../../cluster/decide/internal-topics.ts'
 import { isDiskless } from '../../../cluster/decide/storage-mode.ts'
-import { gatewayFactsOf } from '../../../cluster/gateway-routing.ts'
+import { gatewayFactsOf, restoresOf } from '../../../cluster/gateway-routing.ts'
 import { isHeld } from '../../../cluster/holds.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { isCopy, roleOf, linksOf } from '../../../cluster/links/state.ts'
@@ -89,6 +89,21 @@ export function* unknownTopics(
   const text =
     'These topics or their last partitions are newer than the snapshot, and do not return'
   yield `${text}: ${names.sort().join(', ')}`
+}
+
+/** Yields a warning if a copy of an archive has not caught up with the last restore. */
+export function* outdatedTopics(
+  image: ClusterImage,
+  manifests: Iterable<Manifest>,
+): Generator<string> {
+  const names = [...manifests]
+    .filter(({ sequence, generation }) => sequence > 0 && generation < restoresOf(image))
+    .map(({ topicName }) => topicName)
+  if (names.length === 0) return
+  const text =
+    'The archives of these topics are from before the last restore. They bring back the records ' +
+    'that it left out, and lack all later ones'
+  yield `${text}: ${[...new Set(names)].sort().join(', ')}`
 }
 
 /** Yields a warning if retention deletes restored records as soon as the broker runs. */
@@ -201,8 +216,8 @@ function* findings(outcome: Outcome): Generator<readonly [readonly string[], str
   ]
   yield [
     writtenElsewhere(image),
-    'If this store was down, another has later records of these diskless topics, and the brokers ' +
-      'delete them there. Compare the stores with --dry-run, and restore from the newest',
+    'If this store was down, another has later records of these diskless topics, which the ' +
+      'brokers only set aside. Compare the stores with --dry-run, and restore from the newest',
   ]
   yield [
     plan.lateTopics,
@@ -338,13 +353,13 @@ function wasMirror({ image, plan }: Outcome, name: string): boolean {
 
 /** The topics whose archives may end before the chosen time. */
 function shortTopics({ plan: { before, after, extentOf }, found }: Outcome): string[] {
-  // An archive with a record from after the time has all earlier ones.
+  // An archive with a record from after the time has all earlier ones, unless a gap is between.
   const unproven = (after?.topics ?? []).filter(({ id, positions }) =>
     positions.some((position, index) => {
       const extent = position.isCopied ? extentOf(id, index) : null
-      return (
-        extent !== null && !holds(extent, position) && !found.get(partitionKey(id, index))?.leftOut
-      )
+      const { leftOut = 0, archivedEnd = 0 } = found.get(partitionKey(id, index)) ?? {}
+      const isProven = leftOut > 0 && archivedEnd < position.end
+      return extent !== null && !holds(extent, position) && !isProven
     }),
   )
   return [...(before ? lacking(before, extentOf) : []), ...unproven].map(({ name }) => name)

@@ -77,7 +77,7 @@ import type { ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
 import type { DiskEncryption } from '../../../broker/security/disk-encryption.ts'
 import { saveLife } from '../../../broker/tier/bucket-claims.ts'
 import { RestoreJournal } from './journal.ts'
-import { checkHeads, checkLacking, setUnpublishedAside } from './lacking.ts'
+import { checkArchives, checkHeads, checkLacking, setUnpublishedAside } from './lacking.ts'
 import { isKept, restoredMetadata, writeMetadata } from './metadata.ts'
 import { restoreObjects } from './objects.ts'
 import { decide, planOf, readArchives, remainingTails } from './plan.ts'
@@ -87,6 +87,7 @@ import {
   expiredTopics,
   isBeforeAll,
   leftOutOf,
+  outdatedTopics,
   shorterKeeping,
   unknownTopics,
   warningsOf,
@@ -154,6 +155,8 @@ const rescueCode = lazy(() => import('./rescue/rescue.ts'))
 
 const RESTORE_CONCURRENCY = 8
 const PAGES_BYTES = 1 << 24
+/** The old life may have had elections that only another store has seen. */
+const EPOCHS_SKIPPED = 1000
 
 const SHARE_ADVICE =
   'Queues resume at a time whose output is archived, and get later records again. A share group ' +
@@ -300,6 +303,8 @@ async function prepare(
   }
   const pasts: Record<string, PastName> = {}
   const decisions = { ...(await decide(sources, manifests, options)), pasts, unnamed }
+  if (options.attack === undefined)
+    await checkArchives(given.store, image, decisions, options, warn)
   const plan = planOf(image, decisions)
   const previewing = {
     ...plan,
@@ -343,6 +348,7 @@ async function prepare(
     advised(manifest, checkCopied(previewing, manifest, must(found.get(key), 'An outcome'))),
   )
   for (const message of unknownTopics({ image, plan, found }, snapshot.madeMs)) warn(message)
+  for (const message of outdatedTopics(image, manifests.values())) warn(message)
   for (const message of expiredTopics(image, manifests, sources)) warn(message)
   for (const message of shorterKeeping({ image, plan, found }, sources)) warn(message)
   restoredMetadata(image, found, { ...given, warn })
@@ -455,6 +461,7 @@ async function writeDirectory(
     async tails() {
       tails ??= await remainingTails({ ...given, image, warn }, decisions, generation)
       await tails.archive(generation)
+      await tails.markSaved()
     },
     async archives() {
       const writing = { ...ports, ...plan, generation, isCompacted, notes }
@@ -463,7 +470,7 @@ async function writeDirectory(
     async tables() {
       rollbacks = await restoreTables({ ...ports, generation }, image, endOf, warn)
     },
-    endOf: (id, index) => endOf(id, index)?.archivedEnd ?? 0,
+    endOf: (id, index) => endOf(id, index)?.recordsEnd ?? 0,
   })
   const kept = new Set(keptTopics(image, found).map(({ id }) => `${id}/`))
   await removeOthers(disk, 'topics/', (name) => kept.has(name))
@@ -626,7 +633,7 @@ async function restorePartitions(
       Math.max(
         partition.leaderEpoch,
         plan.newestOf({ topicId: topic.id, partition: partition.index })?.epoch ?? 0,
-      ),
+      ) + EPOCHS_SKIPPED,
     ),
   })
   await forEachConcurrent(wanted, RESTORE_CONCURRENCY, async (entry) => {

@@ -24,6 +24,8 @@ export interface Position {
   readonly isTransactional: boolean
   /** Whether the copy is meant to have the partition. */
   readonly isCopied: boolean
+  /** Set if the copy had some of its records by then. Earlier releases never set it. */
+  readonly hasArchive?: true
 }
 
 /** One topic at a moment. */

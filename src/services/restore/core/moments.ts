@@ -46,6 +46,7 @@ export interface MomentPorts {
 const FORMAT: EnvelopeFormat = { name: 'a moment', magic: 0x53544d4d, version: 1 } // "STMM"
 const FLAG_TRANSACTIONAL = 1
 const FLAG_COPIED = 2
+const FLAG_ARCHIVE = 4
 const KEY = /^moments\/(\d{20})-(\d{1,16})-[0-9a-f]{16}$/
 const utf8 = new TextEncoder()
 
@@ -61,9 +62,10 @@ export const encodeMoment = (crypto: Crypto, moment: Moment): Uint8Array =>
       to.uvarint(text.length)
       to.raw(text)
       to.uvarint(positions.length)
-      for (const { epoch, start, stable, end, isTransactional, isCopied } of positions) {
+      for (const { epoch, start, stable, end, ...is } of positions) {
         for (const value of [epoch, start, stable, end]) to.uvarlong(value)
-        to.uint8((isTransactional ? FLAG_TRANSACTIONAL : 0) | (isCopied ? FLAG_COPIED : 0))
+        const copy = (is.isCopied ? FLAG_COPIED : 0) | (is.hasArchive ? FLAG_ARCHIVE : 0)
+        to.uint8((is.isTransactional ? FLAG_TRANSACTIONAL : 0) | copy)
       }
     }
     writeGroups(to, moment.groups)
@@ -92,7 +94,9 @@ function readPosition(from: Reader): Position {
   const flags = from.uint8()
   if (stable > end) throw new FormatError('A moment has offsets out of order')
   const isTransactional = (flags & FLAG_TRANSACTIONAL) !== 0
-  return { epoch, start, stable, end, isTransactional, isCopied: (flags & FLAG_COPIED) !== 0 }
+  const isCopied = (flags & FLAG_COPIED) !== 0
+  const position = { epoch, start, stable, end, isTransactional, isCopied }
+  return (flags & FLAG_ARCHIVE) === 0 ? position : { ...position, hasArchive: true }
 }
 
 function readList<T>(from: Reader, read: (from: Reader) => T): T[] {

@@ -42,7 +42,8 @@ import { readHead } from '../../../tier/manifest/head.ts'
 import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
 import { deleteKeys, nullIfLocked } from '../../../tier/bucket/bulk-operations.ts'
 import { saveLocalManifest } from '../../../tier/bucket/local-manifest.ts'
-import { gapsBetween, type GapTools, type OffsetGap } from '../../../tier/bucket/offset-gap.ts'
+import { gapsBetween, spansGap } from '../../../tier/bucket/offset-gap.ts'
+import type { GapTools, OffsetGap } from '../../../tier/bucket/offset-gap.ts'
 
 /** Dependencies of a partition restore. */
 export interface RestorePartitionPorts extends GapTools {
@@ -91,6 +92,8 @@ export interface PartitionOutcome extends Pick<
   readonly stableEnd: Offset
   /** Exclusive end of the offsets that may have a record. */
   readonly archivedEnd: Offset
+  /** The same, without the gaps of earlier restores that no archived record has followed. */
+  readonly recordsEnd: Offset
   /** Offset of the first new record. */
   readonly nextOffset: Offset
 }
@@ -167,6 +170,7 @@ export async function previewPartition(
     logStart: manifest.logStart,
     stableEnd: offset(Math.max(open, manifest.logStart)),
     archivedEnd: end,
+    recordsEnd: shortened.part === null ? endBeforeGaps(shortened.kept, end) : end,
     nextOffset: must(gaps.at(-1), 'A last gap').end,
     leftOut: archiveSize(trimmed(manifest, manifest.logStart).manifest).records - below,
     isTransactional,
@@ -176,6 +180,13 @@ export async function previewPartition(
   }
   return { outcome, shortened, gaps, pastStore: past?.store }
 }
+
+const endBeforeGaps = ({ entries }: Manifest, end: Offset): Offset =>
+  entries.reduceRight(
+    (at, one) =>
+      one.end === at && one.recordCount === 0 && spansGap(at - one.base) ? one.base : at,
+    end,
+  )
 
 /** Reads the segments that a restore will download or set aside. Throws as it would then. */
 export async function checkCopied(

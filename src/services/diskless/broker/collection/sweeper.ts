@@ -8,19 +8,24 @@ import * as mode from '../../../../cluster/decide/storage-mode.ts'
 import { partitionKey } from '../../../../base/partition-key.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
 import { rewindsOf } from '../../../../cluster/rewinds.ts'
+import { presentId } from '../../../../cluster/successors.ts'
+import { lazy } from '../../../../flow/lazy.ts'
 import type { Counter } from '../../../../ports/telemetry.ts'
 import { earlierSpan, listEras, spanOf, spansBetween } from '../../core/era-listing.ts'
 import type { EraObject, Scope } from '../../core/era-listing.ts'
-import { packsIn, readOrder, type Piece } from '../../core/order.ts'
+import { packsIn, readOrder, savedKey, type Piece } from '../../core/order.ts'
 import { packKey } from '../../core/pack.ts'
 import { Coverage, fateOf, isDoubted, type Doubt, type Fate } from '../../core/proof.ts'
-import { PROBE_PREFIX } from '../../../../tier/keys.ts'
+import type { Heir } from '../../core/stranded.ts'
+import { PROBE_PREFIX, type ArchiveIdentity } from '../../../../tier/keys.ts'
 import type { ClaimedStore } from '../../../../tier/tier-store.ts'
 import type { Shared } from '../../../../broker/assembly/declaration.ts'
 import { updateProperty } from '../../../../broker/tier/membership.ts'
 import { recordDoubt } from '../forks.ts'
 import type { PartitionNeed } from '../methods.ts'
 import { restoresIn } from '../pack-stores.ts'
+
+const strandedCode = lazy(() => import('../../core/stranded.ts'))
 
 /** Some stores delete key by key. Small requests end in time, even while those are throttled. */
 const DELETE_KEYS = 100
@@ -137,12 +142,7 @@ export class Sweeper {
     const circumstances = JSON.stringify([period, doubts, mode.deletedTopicsIn(image)])
     if (!round.isComplete || circumstances === this.#examined) return
     const results: (readonly number[] | null)[] = []
-    for (let life = 0; life < restores; life++) {
-      const scope = { restores: life, spans: this.#remains.get(life) ?? null }
-      const spans = await this.#examine(round, scope, () => true)
-      if (spans !== null) this.#remains.set(life, spans)
-      results.push(spans)
-    }
+    for (let life = 0; life < restores; life++) results.push(await this.#examineLife(round, life))
     for (const doubt of doubts) {
       const spans = spansBetween(spanOf(doubt.from), spanOf(doubt.to))
       results.push(
@@ -151,6 +151,40 @@ export class Sweeper {
     }
     this.empty = doubts.filter((_, at) => results[restores + at]?.length === 0)
     if (!results.includes(null)) this.#examined = circumstances
+  }
+
+  /** Like `#examine`, but first sets aside the records that the restore has lacked. */
+  async #examineLife(round: Round, restores: number): Promise<readonly number[] | null> {
+    const scope = { restores, spans: this.#remains.get(restores) ?? null }
+    const { store } = this.bucket
+    const hasOrders = async (): Promise<boolean> =>
+      (await listEras(store, 'orders', scope).next()).done !== true
+    const hadOrders = await hasOrders()
+    if (hadOrders && !(await this.#saveStranded(round, restores))) return null
+    const spans = await this.#examine(round, scope, () => true)
+    if (hadOrders && !(await hasOrders())) await store.delete([savedKey(restores)])
+    if (spans !== null) this.#remains.set(restores, spans)
+    return spans
+  }
+
+  async #saveStranded({ image }: Round, restores: number): Promise<boolean> {
+    const { ports, tiering } = this.#broker
+    const { saveStranded } = await strandedCode()
+    const stores = (tiering?.tier.stores ?? []).flatMap((one) => (one.claimed ? one.store : []))
+    const warn = (about: string): void => ports.telemetry.log('warn', 'restore warning', { about })
+    const heirOf = ({ topicId, partition }: ArchiveIdentity): Heir | null => {
+      const id = presentId(image, topicId)
+      if (mode.deletedTopicsIn(image).includes(id)) return null
+      const topicName = image.topicById(id)?.name
+      if (topicName === undefined) {
+        warn(`${this.bucket.name} has packs of the unknown topic ${id}. They are not set aside`)
+        return null
+      }
+      const rewinds = rewindsOf(image, topicId, partition)
+      return { topicId: id, topicName, partition, rewinds, isKept: id === topicId }
+    }
+    const sources = { crypto: ports.crypto, store: this.bucket.store, stores, heirOf, warn }
+    return (await this.bucket.confirm()) && saveStranded({ ...sources, restores })
   }
 
   /**

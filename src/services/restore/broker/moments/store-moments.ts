@@ -103,7 +103,8 @@ export class StoreMoments {
       const isOwed =
         previous?.isTransactional === true && extent !== null && !holds(extent, previous)
       const isTransactional = report.isTransactional || isOwed
-      return { epoch, start, stable, end, isTransactional, isCopied: extent !== null }
+      const position = { epoch, start, stable, end, isTransactional, isCopied: extent !== null }
+      return (extent?.end ?? 0) > start ? { ...position, hasArchive: true } : position
     }
     const adapted = topics.map(({ id, name, partitions }) => {
       const positions = Array.from({ length: partitions.size }, (_, index) => positionOf(id, index))
