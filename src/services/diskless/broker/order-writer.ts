@@ -6,7 +6,7 @@
 // A store may lack a pack: it has missed an upload, or the topic's stores have changed. A
 // partition's primary store then gets the pack from another. In a secondary store the order ends
 // before that pack, and goes on once the archive has passed it. A pack that no store has holds back
-// no order.
+// no order. Neither does another store that is down.
 import { concatBytes } from '../../../base/bytes.ts'
 import { OperatingError, isDamage } from '../../../base/errors.ts'
 import { MiB, offset } from '../../../base/units.ts'
@@ -22,7 +22,10 @@ import type { Replica } from '../../../replication/replica.ts'
 import { isLoss } from '../core/expand.ts'
 import { Inventory, type Fetched } from '../core/inventory.ts'
 import { batchesIn, encodeOrder, type Piece } from '../core/order.ts'
-import { archiveEnd } from '../../../tier/manifest/manifest.ts'
+import { headKey } from '../../../tier/keys.ts'
+import { departureOf } from '../../../tier/manifest/departure.ts'
+import { readHead } from '../../../tier/manifest/head.ts'
+import { archiveEnd, emptyManifest, type Manifest } from '../../../tier/manifest/manifest.ts'
 import type { PartitionTier } from '../../../tier/partition-tier.ts'
 import type { ClaimedStore } from '../../../tier/tier-store.ts'
 import type { Shared } from '../../../broker/assembly/declaration.ts'
@@ -69,6 +72,8 @@ export class OrderWriter {
   readonly #written = new WeakMap<PartitionTier, { logStart: number; end: number; atMs: number }>()
   /** The offset at which a missing pack has last ended a piece. */
   readonly #missing = new WeakMap<PartitionTier, { from: number; awaitsArchive: boolean }>()
+  /** This store's heads of the leaders without a primary store. Null until their second round. */
+  readonly #heads = new WeakMap<PartitionTier, Manifest | null>()
   #running: Promise<unknown> = Promise.resolve()
   readonly #loop: Loop
 
@@ -119,22 +124,43 @@ export class OrderWriter {
 
   /** Returns null until the leader knows its archive in this store. */
   progressOf({ tier }: Partition): Progress | null {
-    if (tier === null || tier.isGone || tier.isForeign || tier.archive.manifest === null)
-      return null
-    const { manifest } = [...tier.manifests()].find(({ store }) => store === this.bucket.name) ?? {}
-    if (manifest === undefined) return null
+    if (tier === null || tier.isGone || tier.isForeign) return null
+    const manifest =
+      tier.archive.manifest === null
+        ? this.#heads.get(tier)
+        : [...tier.manifests()].find(({ store }) => store === this.bucket.name)?.manifest
+    if (!manifest) return null
     const written = this.#written.get(tier)
     const logStart = Math.max(manifest.logStart, written?.logStart ?? 0)
     const doneEnd = Math.max(archiveEnd(manifest), logStart)
     return { logStart, doneEnd, orderedEnd: Math.max(doneEnd, written?.end ?? 0) }
   }
 
-  /** A leader that has only just begun does not know its archive yet. */
-  async #loadHeads(): Promise<void> {
+  /** The leaders that do not know their archives yet. */
+  get #newLeaders(): Partition[] {
     const isNew = ({ log, tier }: Partition): boolean =>
       log.settings.mayHavePlaceholders === true && tier?.archive.manifest === null
-    const leaders = this.bucket.claimed ? [...this.#broker.partitions.archived()].filter(isNew) : []
-    await forEachConcurrent(leaders, READS_MAX, async ({ tier }) => void (await tier?.openCopy()))
+    return this.bucket.claimed ? [...this.#broker.partitions.archived()].filter(isNew) : []
+  }
+
+  async #loadHeads(): Promise<void> {
+    const load = async ({ tier }: Partition): Promise<void> => void (await tier?.openCopy())
+    await forEachConcurrent(this.#newLeaders, READS_MAX, load)
+  }
+
+  /** A leader that begins while another store is down takes writes, but finds no primary store. */
+  async #readOwnHead({ topicId, tier, log }: Partition): Promise<void> {
+    const listed = this.#stores.listedFor(topicId)
+    if (!tier || this.#heads.get(tier) || listed.length < 2 || !listed.includes(this.bucket)) return
+    if (!this.#heads.has(tier)) return void this.#heads.set(tier, null)
+    const { member, ports } = this.#broker
+    const { owner } = tier
+    const generation = restoresIn(member.image())
+    const found = await this.bucket.store.get(headKey(owner))
+    const empty = { ...emptyManifest(owner, ''), generation, writerEpoch: owner.epoch, nonce: '' }
+    const head = found ? readHead(ports.crypto, headKey(owner), owner, found.bytes) : empty
+    if (!tier.isGone && head.generation === generation && departureOf(log, head) === Infinity)
+      this.#heads.set(tier, head)
   }
 
   #capped(pauseMs: number): number {
@@ -150,6 +176,9 @@ export class OrderWriter {
   /** Returns whether the store has all that was due. */
   async #round(): Promise<boolean> {
     if (this.#loop.isClosed || !this.bucket.claimed) return false
+    await forEachConcurrent(this.#newLeaders, READS_MAX, async (leader) => {
+      await this.#logged(leader, () => this.#readOwnHead(leader))
+    })
     // A full object must not leave out the same partitions each time.
     const servedMs = ({ tier }: Due): number => this.#written.get(tier)?.atMs ?? 0
     const all = [...this.#due()].sort((a, b) => servedMs(a) - servedMs(b))
