@@ -112,6 +112,17 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'services/diskless/broker/collection/sweeper',
     '!(await this.#saveStranded(round, restores))',
   ),
+  'order-waits-for-primary': restore(
+    'began in an outage',
+    'services/diskless/broker/order-writer',
+    'this.#heads.set(tier, head)',
+    ';',
+  ),
+  'added-partition-replaces-records': restore(
+    'that its snapshot lacks',
+    'tier/rewind/earlier-life',
+    '!spansGap(archiveEnd(later))',
+  ),
   'deleted-aside-returns': restore(
     'stay deleted once',
     `${RESTORE}/restore`,

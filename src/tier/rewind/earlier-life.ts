@@ -29,25 +29,28 @@ export async function saveEarlierLife(
     part.end > Math.max(old.logStart, now.logStart) &&
     hasRecordsFrom(old, part.base)
   const entries = await allEntries({ ...now, pages: now.pages.filter(hasGap) }, primary.loadPage)
-  for (const gap of entries.filter((one) => one.recordCount === 0 && hasGap(one))) {
-    if (await isReferenced(old, entryKey(owner, gap), replica.loadPage)) continue
-    const aside = { ...owner, restore: old.generation + 1, end: gap.base, from: gap.base }
-    for (const one of [primary.store, store])
-      if (await reachesEndOf(old, context, viewOf(one, aside))) return
-    const { topicName: topic, partition } = owner
-    await setAside({ ...context, store }, old, aside).catch((error: unknown) => {
-      if (!(error instanceof OperatingError) || !isLost(error)) throw error
-      const skip = `"stratalog tier skip ${topic} --partition ${partition} --store URL --dry-run"`
-      const text = `Cannot set aside later records of ${replica.name}: ${error.message}`
-      throw new OperatingError(error.kind, `${text}; see ${skip}`, error)
-    })
-    const about =
-      `${replica.name} has records that the restore lacked. They are set aside there for ` +
-      '"tier export"'
-    context.log('warn', 'restore warning', { about })
-    return
-  }
+  let from = isAddedAgain(now) && hasRecordsFrom(old, old.logStart) ? old.logStart : null
+  for (const gap of entries.filter((one) => one.recordCount === 0 && hasGap(one)))
+    from ??= (await isReferenced(old, entryKey(owner, gap), replica.loadPage)) ? null : gap.base
+  if (from === null) return
+  const aside = { ...owner, restore: old.generation + 1, end: from, from }
+  for (const one of [primary.store, store])
+    if (await reachesEndOf(old, context, viewOf(one, aside))) return
+  const { topicName: topic, partition } = owner
+  await setAside({ ...context, store }, old, aside).catch((error: unknown) => {
+    if (!(error instanceof OperatingError) || !isLost(error)) throw error
+    const skip = `"stratalog tier skip ${topic} --partition ${partition} --store URL --dry-run"`
+    const text = `Cannot set aside later records of ${replica.name}: ${error.message}`
+    throw new OperatingError(error.kind, `${text}; see ${skip}`, error)
+  })
+  const about =
+    `${replica.name} has records that the restore lacked. They are set aside there for ` +
+    '"tier export"'
+  context.log('warn', 'restore warning', { about })
 }
+
+/** A partition that the restored snapshot lacked has no gap, and so uses its offsets again. */
+export const isAddedAgain = (later: Manifest): boolean => !spansGap(archiveEnd(later))
 
 /** Whether the archive in `store` has the last offset of `old`, and not a later gap instead. */
 async function reachesEndOf(

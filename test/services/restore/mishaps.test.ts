@@ -59,6 +59,7 @@ function toolsOf(cluster: SimCluster) {
     cluster,
     bucket,
     machine,
+    ports,
     far: newBucket(),
     spare: newBucket(),
     write: async (values: string) => {
@@ -198,6 +199,22 @@ describe('A restore', () => {
         await it.write('a')
         const { warnings } = await it.restore()
         expect(/later records.*: t$/m.test(warnings.join('\n'))).toBe(acks === '1')
+      },
+    ),
+  )
+
+  test.each([false, true])('has the records of a leader that began in an outage: %s', (hasHead) =>
+    story(
+      { ...(hasHead && FAST), ...DISKLESS, 'tier.stores': 'main,far' },
+      TWO_STORES,
+      async ({ bucket, far, cluster, machine, ...it }) => {
+        await it.write('a')
+        bucket.faults.window('outage', 0)
+        machine.kill()
+        await machine.start()
+        await it.write('bcd')
+        await cluster.sleep(10_000)
+        expect(await it.restore({}, far)).toMatchObject({ records: 4, behindTopics: [] })
       },
     ),
   )
@@ -497,6 +514,33 @@ describe('Diskless records that a restore has lacked', () => {
       expect(await it.setAside(it.far)).toEqual(['a', 'b'])
     }))
 
+  test.each([
+    [BOTH, false],
+    [BOTH, true],
+    [{ ...FAST, ...BOTH }, true],
+  ])('are set aside for a partition that its snapshot lacks: %j %s', (configs, isAddedAgain) =>
+    story(configs, { ...TWO_STORES, ...BRIEF }, async ({ far, cluster, machine, ...it }) => {
+      const grow = async (value: string): Promise<void> => {
+        const more = { name: 't', count: 3, assignments: null }
+        await machine.broker.member.controller.createPartitions([more], false)
+        await produce(cluster, 't', [value], 2)
+        await cluster.sleep(5000)
+      }
+      await it.write('a')
+      await it.mirror(it.bucket, it.spare)
+      await grow('b')
+      await it.restore({}, it.spare)
+      if (isAddedAgain) far.faults.window('outage', 0)
+      await machine.start()
+      if (isAddedAgain) await grow('c')
+      far.faults.clear()
+      await alter(cluster, 't', FAST)
+      await cluster.sleep(120_000)
+      expect(await it.setAside(far)).toEqual(['b'])
+      expect(isCollected(far)).toBe(true)
+    }),
+  )
+
   test('stay deleted once the operator has deleted them', () =>
     story(DISKLESS, BRIEF, async ({ bucket, cluster, ...it }) => {
       await it.write('a')
@@ -540,6 +584,21 @@ describe('copyBucket()', () => {
       expect(await it.mirror(far, spare)).toBe('')
       expect(await it.setAside(spare)).toEqual(['b', 'c'])
     }))
+
+  test.each([FAST, { ...FAST, ...DISKLESS }])(
+    'of one topic says if it omits packs: %j',
+    (configs) =>
+      story(configs, {}, async ({ bucket, far, ports, ...it }) => {
+        await it.write('a')
+        const warnings: string[] = []
+        const warn = (text: string): void => void warnings.push(text)
+        await copyBucket(
+          { ...ports, from: bucket.connect(), to: far.connect(), warn },
+          { topic: 't' },
+        )
+        expect(warnings).toEqual(configs === FAST ? [] : [expect.stringMatching(/^t .*packs/)])
+      }),
+  )
 
   test('keeps the longer of two asides of one restore', () =>
     story(FAST, {}, async ({ bucket, far, cluster, ...it }) => {

@@ -4,7 +4,7 @@
 import { Command } from 'commander'
 import { hex } from '../../../base/bytes.ts'
 import { OperatingError, UsageError, isOffline } from '../../../base/errors.ts'
-import { floorIn } from '../../../cluster/decide/storage-mode.ts'
+import { floorIn, mayHavePlaceholders } from '../../../cluster/decide/storage-mode.ts'
 import { restoresOf } from '../../../cluster/gateway-routing.ts'
 import { icebergMark } from '../../../cluster/iceberg-rules.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
@@ -266,7 +266,12 @@ const restoredTopics = ({ generation, archived }: Copy): Iterable<string> =>
 
 async function copyDiskless(copy: Copy): Promise<void> {
   const { image, generation: restores, result } = copy
-  if (copy.options.topic !== undefined) return
+  const { topic } = copy.options
+  if (topic !== undefined) {
+    if (image !== null && mayHavePlaceholders(image, image.topicByName(topic)))
+      copy.warn?.(`${topic} may have later records in packs. To copy those, name no topic`)
+    return
+  }
   const isCurrent = image !== null && restoresOf(image) === restores
   const floor = isCurrent ? floorIn(image) : 0
   const deletion = await copyTails(copy, (text) => result.faults.push(text), { restores, floor })

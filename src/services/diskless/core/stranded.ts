@@ -2,8 +2,8 @@
 // records that the restored log lacks. They are set aside there before the collector may delete
 // them, like the archived ones (earlier-life.ts). `tier export` prints them.
 //
-// No offset is used twice across a restore, so a batch is safe if any archive has its offset. Equal
-// leader epochs would prove nothing. A marker ends the work, so a deleted aside does not return.
+// A restored partition uses no offset twice, so a batch is safe if any archive has its offset.
+// Equal epochs would prove nothing. A marker ends the work, so a deleted aside does not return.
 import { must } from '../../../base/assert.ts'
 import { MiB, leaderEpoch } from '../../../base/units.ts'
 import { PartitionState } from '../../../log/state/partition-state.ts'
@@ -19,6 +19,7 @@ import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { locateOffset } from '../../../tier/read/locate.ts'
 import { PageCache } from '../../../tier/read/page-cache.ts'
 import { listAsides, viewOf } from '../../../tier/rewind/aside.ts'
+import { isAddedAgain } from '../../../tier/rewind/earlier-life.ts'
 import { putFile } from '../../../tier/rewind/rewind.ts'
 import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
 import { listOrders, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
@@ -83,9 +84,10 @@ async function savePartition(saving: Saving, pieces: readonly Piece[]): Promise<
   const heir = await saving.heirOf(former)
   if (heir === null) return true
   // A leader writes an aside before it replaces a head, so the heads come first.
-  const holders = await holdersOf(saving, saving.stores, former)
+  const heads = await holdersOf(saving, saving.stores, former)
   const isRestored = ({ manifest }: Holder): boolean => manifest.generation > saving.restores
-  if (heir.isKept && !holders.some(isRestored)) return false
+  if (heir.isKept && !heads.some(isRestored)) return false
+  const holders = heads.filter((one) => !(isRestored(one) && isAddedAgain(one.manifest)))
   const end = [...pieces, ...holders.map(({ manifest }) => manifest)].reduce(
     (most, { logStart }) => Math.max(most, logStart),
     0,

@@ -49,7 +49,7 @@ export function restoreCommand(io: Io, services: NonNullable<Services['tier']>):
       '--trust-before <time>',
       'after an attack, bring back locked topics and delete all later objects; implies --latest',
     )
-    .option('--accept-loss', 'go on although the store lacks heads or offline segments')
+    .option('--accept-loss', 'go on although the store lacks archives, heads or offline segments')
     .option('--dry-run', 'print the cut and the records that it leaves out, and change nothing')
     .action(async (flags: RestoreFlags) => {
       const nodeId = wholeNumber(flags.nodeId, '--node-id', { min: 0, max: 0x7fffffff })

@@ -175,13 +175,19 @@ export class Sweeper {
     const heirOf = ({ topicId, partition }: ArchiveIdentity): Heir | null => {
       const id = presentId(image, topicId)
       if (mode.deletedTopicsIn(image).includes(id)) return null
-      const topicName = image.topicById(id)?.name
-      if (topicName === undefined) {
+      const topic = image.topicById(id)
+      if (topic === undefined) {
         warn(`${this.bucket.name} has packs of the unknown topic ${id}. They are not set aside`)
         return null
       }
       const rewinds = rewindsOf(image, topicId, partition)
-      return { topicId: id, topicName, partition, rewinds, isKept: id === topicId }
+      const isKnown = topic.partitions.has(partition)
+      if (!isKnown) {
+        const remedy = 'Add that partition before "tier export"'
+        warn(`${this.bucket.name} has records of the unknown ${topic.name}-${partition}. ${remedy}`)
+      }
+      const isKept = isKnown && id === topicId
+      return { topicId: id, topicName: topic.name, partition, rewinds, isKept }
     }
     const sources = { crypto: ports.crypto, store: this.bucket.store, stores, heirOf, warn }
     return (await this.bucket.confirm()) && saveStranded({ ...sources, restores })
