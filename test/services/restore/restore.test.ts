@@ -303,7 +303,9 @@ test(
     await it.cluster.sleep(5000)
     for (let round = 0; round < 2; round++) {
       await it.restore({ atMs })
-      expect(it.warnings).toEqual([expect.stringMatching(/not tiered.*: ledger$/)])
+      // Nothing tells the time of the marker that the first restore has left out.
+      const more = round === 0 ? [] : [expect.stringMatching(/earlier restore.*: invoices$/)]
+      expect(it.warnings).toEqual([expect.stringMatching(/not tiered.*: ledger$/), ...more])
       await it.cluster.sleep(5000)
     }
   }),

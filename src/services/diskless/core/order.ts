@@ -55,8 +55,13 @@ const padded = (value: number, digits: number): string => String(value).padStart
 
 const orderPrefix = (restores: number): string => `${ORDER_PREFIX}${padded(restores, 5)}/`
 
-/** An empty object under this key says that a life's ordered batches are archived or set aside. */
+/** A marker under this key says that a life's ordered batches are archived or set aside. */
 export const savedKey = (restores: number): string => `${orderPrefix(restores)}saved`
+
+/** Writes that marker. It has one byte, because an empty object would count as plaintext. */
+export async function putSaved(store: ObjectStore, restores: number): Promise<void> {
+  await store.put(savedKey(restores), new Uint8Array(1))
+}
 
 /** Returns a view of each batch. Throws `corrupt` like `positionsIn`. */
 export const batchesIn = (stored: Uint8Array): Uint8Array[] =>

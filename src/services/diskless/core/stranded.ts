@@ -22,7 +22,7 @@ import { listAsides, viewOf } from '../../../tier/rewind/aside.ts'
 import { isAddedAgain } from '../../../tier/rewind/earlier-life.ts'
 import { putFile } from '../../../tier/rewind/rewind.ts'
 import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
-import { listOrders, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
+import { listOrders, putSaved, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
 import { expandIntact, packsOf, sealed, segmentsOf } from './tail-segments.ts'
@@ -75,7 +75,7 @@ export async function saveStranded(sources: StrandedSources): Promise<boolean> {
   let isDone = true
   for (const own of Map.groupBy(pieces, headKey).values())
     isDone = (await savePartition(saving, own)) && isDone
-  if (isDone) await store.put(savedKey(restores), new Uint8Array(0))
+  if (isDone) await putSaved(store, restores)
   return isDone
 }
 

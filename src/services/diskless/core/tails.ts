@@ -27,7 +27,7 @@ import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partit
 import { SegmentObject } from '../../../tier/upload/segment-object.ts'
 import type { SplicedFile } from '../../../tier/upload/spliced-file.ts'
 import { withGet } from '../../../tier/store/with-get.ts'
-import { allOrders, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
+import { allOrders, putSaved, readOrder, type OrderPorts, type Piece } from './order.ts'
 import type { PackSource } from './pack.ts'
 import { stitch } from './stitch.ts'
 import { expandIntact, holeSegment, packsOf, sealed, segmentsOf } from './tail-segments.ts'
@@ -177,7 +177,7 @@ export class Tails {
 
   /** Tells the collector that a restore has archived all tails in this store. See stranded.ts. */
   async markSaved(): Promise<void> {
-    for (const life of this.#lives) await this.#ports.store.put(savedKey(life), new Uint8Array(0))
+    for (const life of this.#lives) await putSaved(this.#ports.store, life)
   }
 
   /** An object may be missing only because the old cluster has archived its records meanwhile. */

@@ -162,7 +162,9 @@ export class Sweeper {
     const hadOrders = await hasOrders()
     if (hadOrders && !(await this.#saveStranded(round, restores))) return null
     const spans = await this.#examine(round, scope, () => true)
-    if (hadOrders && !(await hasOrders())) await store.delete([savedKey(restores)])
+    // A crash may have left the marker alone.
+    const mayBeMarked = hadOrders || scope.spans === null
+    if (mayBeMarked && !(await hasOrders())) await store.delete([savedKey(restores)])
     if (spans !== null) this.#remains.set(restores, spans)
     return spans
   }
