@@ -49,8 +49,8 @@ export const SURVIVAL_MUTANTS: Readonly<Record<string, SurvivalMutant>> = {
     row: 'Diskless topics',
     edits: edit(
       'cli/commands/tier/mirror',
-      'if (copy.options.topic !== undefined) return',
-      'return',
+      'const isCurrent = image',
+      'return; const isCurrent = image',
     ),
   },
 }
