@@ -91,13 +91,13 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'true',
   ),
   'restore-reuses-epochs': restore(
-    'names the records that an earlier one',
+    'to a time names the records',
     `${RESTORE}/restore`,
     ') + EPOCHS_SKIPPED',
     ')',
   ),
   'restore-overlooks-old-copy': restore(
-    'from before the last restore',
+    'names the archives that a secondary',
     `${RESTORE}/report`,
     'generation < restoresOf(image)',
   ),
@@ -113,13 +113,13 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     '!(await this.#saveStranded(round, restores))',
   ),
   'order-waits-for-primary': restore(
-    'began in an outage',
+    'has the records of a leader',
     'services/diskless/broker/order-writer',
     'this.#heads.set(tier, head)',
     ';',
   ),
   'added-partition-replaces-records': restore(
-    'that its snapshot lacks',
+    'are set aside for a partition',
     'tier/rewind/earlier-life',
     '!spansGap(archiveEnd(later))',
   ),
