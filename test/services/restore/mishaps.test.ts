@@ -283,8 +283,8 @@ describe('A restore', () => {
       await it.restore({ atMs })
       // A plan ends with its first fault.
       let isFailing = true
-      const fail = ({ key }: { key: string }) =>
-        isFailing && key.endsWith('.seg') ? (far.faults.plan(fail), 'throttle' as const) : null
+      const fail = ({ key }: { key: string }): 'throttle' | null =>
+        isFailing && key.endsWith('.seg') ? (far.faults.plan(fail), 'throttle') : null
       far.faults.plan(fail)
       await it.machine.start()
       await it.write('c')
