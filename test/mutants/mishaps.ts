@@ -90,6 +90,45 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     '!isWhole && leftOut <= 0',
     'true',
   ),
+  'restore-reuses-epochs': restore(
+    'to a time names the records',
+    `${RESTORE}/restore`,
+    ') + EPOCHS_SKIPPED',
+    ')',
+  ),
+  'restore-overlooks-old-copy': restore(
+    'names the archives that a secondary',
+    `${RESTORE}/report`,
+    'generation < restoresOf(image)',
+  ),
+  'restore-forgets-spent-ids': restore(
+    'keeps the ids of a deleted registry',
+    `${RESTORE}/metadata`,
+    'DISTRUST_PROPERTY, SPENT_IDS_PROPERTY]',
+    'DISTRUST_PROPERTY]',
+  ),
+  'collector-drops-stranded': restore(
+    'are set aside in the store',
+    'services/diskless/broker/collection/sweeper',
+    '!(await this.#saveStranded(round, restores))',
+  ),
+  'order-waits-for-primary': restore(
+    'has the records of a leader',
+    'services/diskless/broker/order-writer',
+    'this.#heads.set(tier, head)',
+    ';',
+  ),
+  'added-partition-replaces-records': restore(
+    'are set aside for a partition',
+    'tier/rewind/earlier-life',
+    '!spansGap(archiveEnd(later))',
+  ),
+  'deleted-aside-returns': restore(
+    'stay deleted once',
+    `${RESTORE}/restore`,
+    'await tails.markSaved()',
+    ';',
+  ),
   'copy-keeps-earlier-life': restore(
     'sets aside the records',
     'tier/secondary/copy-archive',
