@@ -149,7 +149,7 @@ test(
   'One user cannot exhaust the tokens of the cluster',
   secured({ settings }, async (cluster) => {
     const { tokens } = cluster.machine(1).broker.security.authentication
-    const by = anonymousIdentity({ host: '', listener: '' })
+    const by = { identity: anonymousIdentity({ host: '', listener: '' }), action: 'test' }
     const create = (owner: string) =>
       tokens.create(by, { owner, requester: owner, renewers: [] }, -1)
     await Promise.all(Array.from({ length: TOKENS_PER_REQUESTER_MAX }, () => create('User:alice')))

@@ -129,7 +129,7 @@ export class LinkService implements Service {
       return moving
     }
     const { options, here, acceptLoss, acceptSource, credentials, dryRun } = request
-    const controller = this.#deps.member.controllerFor(access.identity)
+    const controller = this.#deps.member.controllerFor(access)
     const order = { ...request, controller, demandAcls: () => demand(actor, Operation.ALTER) }
     if (dryRun === true) return this.#orders.run(order)
     const hasCredentials = credentials !== undefined
