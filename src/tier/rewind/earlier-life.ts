@@ -15,6 +15,11 @@ import { allEntries, isReferenced, locateOffset } from '../read/locate.ts'
 import type { SecondaryContext } from '../tier-context.ts'
 import { setAside, viewOf } from './aside.ts'
 
+/** Ends the warning about the records of another store. */
+export const SET_ASIDE: string =
+  'that the restore lacked. They are set aside there for "tier export". A transaction that was ' +
+  'open at the restored end keeps its first records in the log, as aborted'
+
 /** Sets aside the records of `replica` that the restores have left out. It can repeat. */
 export async function saveEarlierLife(
   context: SecondaryContext,
@@ -43,10 +48,7 @@ export async function saveEarlierLife(
     const text = `Cannot set aside later records of ${replica.name}: ${error.message}`
     throw new OperatingError(error.kind, `${text}; see ${skip}`, error)
   })
-  const about =
-    `${replica.name} has records that the restore lacked. They are set aside there for ` +
-    '"tier export"'
-  context.log('warn', 'restore warning', { about })
+  context.log('warn', 'restore warning', { about: `${replica.name} has records ${SET_ASIDE}` })
 }
 
 /** A partition that the restored snapshot lacked has no gap, and so uses its offsets again. */

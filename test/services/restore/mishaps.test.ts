@@ -494,6 +494,22 @@ describe('Diskless records that a restore has lacked', () => {
       },
     ))
 
+  test('lack the start of a transaction that was open, and the warning says so', () =>
+    story(BOTH, { ...TWO_STORES, ...BRIEF }, async ({ bucket, far, cluster, machine, ...it }) => {
+      const producer = await producerOf(cluster)
+      await producer.send(topicIn(cluster, 't'), 'x', [0])
+      await cluster.sleep(3000)
+      await it.mirror(bucket, it.spare)
+      await producer.send(topicIn(cluster, 't'), 'y', [0])
+      await producer.end(true)
+      await cluster.sleep(3000)
+      await it.restore({ isLatest: true }, it.spare)
+      await machine.start()
+      await cluster.sleep(90_000)
+      expect(await it.setAside(far)).toHaveLength(1)
+      expect(cluster.logged('keeps its first records in the log')).toHaveLength(1)
+    }))
+
   test.each(['pack', 'order'] as const)('are set aside if its store has lost their %s', (kind) =>
     story(BOTH, { ...TWO_STORES, ...BRIEF }, async ({ bucket, far, cluster, ...it }) => {
       await it.write('abc')

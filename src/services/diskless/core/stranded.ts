@@ -19,7 +19,7 @@ import type { Manifest } from '../../../tier/manifest/manifest.ts'
 import { locateOffset } from '../../../tier/read/locate.ts'
 import { PageCache } from '../../../tier/read/page-cache.ts'
 import { listAsides, viewOf } from '../../../tier/rewind/aside.ts'
-import { isAddedAgain } from '../../../tier/rewind/earlier-life.ts'
+import { SET_ASIDE, isAddedAgain } from '../../../tier/rewind/earlier-life.ts'
 import { putFile } from '../../../tier/rewind/rewind.ts'
 import { PartitionArchive, type ArchiveOwner } from '../../../tier/upload/partition-archive.ts'
 import { listOrders, putSaved, readOrder, savedKey, type OrderPorts, type Piece } from './order.ts'
@@ -103,12 +103,8 @@ async function savePartition(saving: Saving, pieces: readonly Piece[]): Promise<
     if (!(await isHeld(saving, holders, batch))) stranded.push(batch)
   const runs = runsOf(await withoutLost(saving, former, stranded)).filter((run) => run.some(isData))
   for (const run of runs) if (!(await putAside(saving, heir, run))) return false
-  if (runs.length > 0) {
-    saving.warn(
-      `${saving.store.traits.url} has records of ${heir.topicName}-${heir.partition} that the ` +
-        'restore lacked. They are set aside there for "tier export"',
-    )
-  }
+  const name = `${heir.topicName}-${heir.partition}`
+  if (runs.length > 0) saving.warn(`${saving.store.traits.url} has records of ${name} ${SET_ASIDE}`)
   return true
 }
 
