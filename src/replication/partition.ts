@@ -129,7 +129,7 @@ export interface Partition {
   readonly sizeBytes: number
   readonly log: Pick<
     PartitionLog,
-    'identity' | 'logStart' | 'localStart' | 'settings' | 'state' | 'segments'
+    'identity' | 'logStart' | 'localStart' | 'nextOffset' | 'settings' | 'state' | 'segments'
   >
   /** Whether the epoch is open. Until then `offsets` may be lower than what clients have seen. */
   readonly isOpen: boolean

@@ -248,7 +248,7 @@ test('a frozen moment hides no archive', async () => {
   // No moment of the broker is newer.
   const last = `${MOMENTS_PREFIX}${'9999'.padStart(20, '0')}-1-${'0'.repeat(16)}`
   await raw.put(last, new Uint8Array(1))
-  onTestFinished(async () => void (await raw.delete([last])))
+  onTestFinished(() => raw.delete([last]))
   freeze(last)
   expect((await tier('tier verify')).out).toMatch(/verified 3 segments/)
   expect(await tier('tier recover')).toMatchObject({ code: 0 })

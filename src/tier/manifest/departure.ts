@@ -8,6 +8,8 @@ import type { PartitionLog } from '../../log/partition/partition-log.ts'
 import { GAP_OFFSETS_MIN } from '../bucket/offset-gap.ts'
 import { archiveBase, archiveEnd, type Manifest } from './manifest.ts'
 
+type Log = Pick<PartitionLog, 'logStart' | 'localStart' | 'nextOffset' | 'state' | 'segments'>
+
 /** Leader epochs with their first offsets, ascending. */
 export type Epochs = readonly { readonly epoch: number; readonly start: number }[]
 
@@ -16,7 +18,7 @@ export const epochAt = (epochs: Epochs, at: number): number | null =>
   epochs.findLast(({ start }) => start <= at)?.epoch ?? null
 
 /** The first offset at which an archive has something else than the log, or Infinity. */
-export function departureOf(log: PartitionLog, manifest: Manifest): number {
+export function departureOf(log: Log, manifest: Manifest): number {
   const from = Math.max(log.logStart, log.localStart, archiveBase(manifest))
   const end = archiveEnd(manifest)
   const shared = Math.min(end, log.nextOffset)
@@ -33,7 +35,7 @@ export function departureOf(log: PartitionLog, manifest: Manifest): number {
 }
 
 /** A deposed leader may archive records that its successor has skipped. Those replace nothing. */
-const isGap = ({ segments }: PartitionLog, at: number): boolean =>
+const isGap = ({ segments }: Log, at: number): boolean =>
   segments.some(
     ({ base, end, recordCount }) =>
       base + recordCount <= at && at < end && end - base - recordCount >= GAP_OFFSETS_MIN,
