@@ -84,7 +84,7 @@ export const LINK_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'link-outlasts-its-author': revocation(
     'A user who is revoked while her link tries its source',
     'services/links/broker/service',
-    'controllerFor(access.identity)',
+    'controllerFor(access)',
     'controller',
   ),
   'reversal-outlasts-its-author': revocation(
