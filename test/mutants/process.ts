@@ -107,22 +107,43 @@ export const RULE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'position-holds-in-any-cluster': books(
     'a position holds only',
     LOG,
-    'if (originalId === found.originalId)',
-    'if (true)',
+    'originalId !== found.originalId',
   ),
   'reset-holds-only-at-home': books(
     "a reset's position",
     'runtime/layout',
-    ' ?? starts[`${originalId} ${partition}`]',
+    'starts[`${originalId} ${partition}`] ??',
     '',
   ),
   'new-mirror-is-read-again': books(
     'gives a stream no record twice',
     LOG,
-    'stored[4] === found.originalId',
+    'one?.[4] === originalId',
   ),
-  'new-mirror-keeps-table-position': books('gives a table all rows', LOG, '!reader && ', ''),
+  'new-mirror-keeps-table-position': books(
+    'gives a table all rows',
+    LOG,
+    'reader ? undefined : stored',
+    'stored',
+  ),
   'zero-id-names-one-topic': books('is another topic', LOG, 'HAS_ID.test(originalId)', 'true'),
+  'replaced-input-is-silent': books(
+    'gives a stream no record twice',
+    LOG,
+    'stored)) return Infinity',
+    'stored) && reader) return Infinity',
+  ),
+  'unfinished-mirror-asks-for-reset': books(
+    'lets a stream wait',
+    'runtime/feed',
+    'readOnly && offset >= start',
+  ),
+  'former-input-is-read-again': books('a position holds only', LOG, 'last[4] !== originalId'),
+  'new-partition-expires-unread': losses(
+    'a new partition',
+    'runtime/layout',
+    'partition >= Number(starts[name])',
+  ),
   'truncation-is-silent': books('%s warns once', LOG, 'at >= known && end < offset'),
   'step-ignores-own-results': books(
     'follows its records',

@@ -1,6 +1,7 @@
 // A processor whose table, group or inputs no longer agree with its state, and the end of a step.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, test, vi } from 'vitest'
+import { StratalogError } from '../../src/client/error.ts'
 import { startBroker } from '../../src/main.ts'
 import { Item, NO_ORIGIN } from '../../src/process/core/record.ts'
 import type { Processor } from '../../src/process/process.ts'
@@ -99,6 +100,7 @@ describe('in another cluster', () => {
     for (const place of [{}, abroad(), abroad(stage.input), {}])
       reads.push((await count(stage, '1', place)).read)
     expect(reads).toEqual([1, 0, 1, 0])
+    expect(stage.warnings).toEqual(Array(2).fill(expect.stringContaining('was made anew')))
   })
 
   test('the mirror of a changelog from before a reset is refused', async () => {
@@ -126,26 +128,43 @@ describe('in another cluster', () => {
 })
 
 describe('a mirror that is copied again', () => {
-  async function reread(read: 'from' | 'table', originalId: string) {
-    const stage = new Fixture(broker)
+  const readOnly = 'The topic is a mirror'
+
+  function copier(stage: Fixture, read: 'from' | 'table', originalId: string) {
     const asMirror: Options['fetch'] = async (url, init) => {
       const response = await fetch(url, init)
       if (!url.endsWith(`topics/${stage.input}`)) return response
-      return Response.json({ ...((await response.json()) as object), originalId })
+      return Response.json({ ...((await response.json()) as object), originalId, readOnly })
     }
-    const copy = async (...values: string[]) => {
+    return async (...values: string[]) => {
       await remove(stage, `topics/${stage.input}`)
       await stage.words(...values)
       const app = stage.app({ tasks: 1, fetch: asMirror })
       app[read](stage.input).to(stage.output)
-      return drain(app)
+      return app
     }
-    await copy('a')
-    return [(await copy('a', 'b')).read, stage.warnings.length]
   }
 
-  test('gives a stream no record twice', async () => {
-    expect(await reread('from', 'east-1')).toEqual([1, 0])
+  async function reread(read: 'from' | 'table', originalId: string) {
+    const stage = new Fixture(broker)
+    const copy = copier(stage, read, originalId)
+    await drain(await copy('a'))
+    return [(await drain(await copy('a', 'b'))).read, stage.warnings.length]
+  }
+
+  test('gives a stream no record twice, and warns since its source may have diverged', async () => {
+    expect(await reread('from', 'east-1')).toEqual([1, 1])
+  })
+
+  test('lets a stream wait until the copy has reached its position', async () => {
+    const stage = new Fixture(broker)
+    const copy = copier(stage, 'from', 'east-1')
+    await drain(await copy('a', 'b'))
+    const app = await copy('a')
+    await expect(app.step({ budgetMs: 3000 })).rejects.toBeInstanceOf(StratalogError)
+    await stage.words('b', 'c')
+    await drain(app)
+    expect(await stage.lines(3)).toEqual([' a', ' b', ' c'])
   })
 
   test('gives a table all rows, with a warning', async () => {
@@ -153,7 +172,7 @@ describe('a mirror that is copied again', () => {
   })
 
   test('is another topic if its source has no ids', async () => {
-    expect(await reread('from', ZERO_UUID)).toEqual([2, 0])
+    expect(await reread('from', ZERO_UUID)).toEqual([2, 1])
   })
 })
 

@@ -28,7 +28,7 @@ describe('successorOf()', () => {
       const app = new Processor({ name: 'test' })
       build(app)
       const identity = { name: 'test', version: '', tasks: undefined, retired, continues: [] }
-      const next = successorOf(stored, Processor.programOf(app), identity, 1)
+      const next = successorOf(stored, Processor.programOf(app), identity, 1, {})
       warnings = warningsAtStart(Processor.programOf(app), next, stored)
       return next
     }, undefined)

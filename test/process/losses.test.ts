@@ -4,6 +4,7 @@ import { afterAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/main.ts'
 import type { Format, Processor } from '../../src/process/process.ts'
 import { runCli } from '../support/cli.ts'
+import { eventually } from '../support/wait.ts'
 import { SMALL, Fixture, type Options } from './fixture.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
@@ -106,6 +107,32 @@ test.each([{}, { 'cleanup.policy': 'compact,delete' }])(
     ])
   },
 )
+
+test('a new partition stops the program if it has lost unread records', async () => {
+  const stage = new Fixture(broker)
+  const { input: topic } = stage
+  const brokers = [`127.0.0.1:${broker.kafka.port}`]
+  const admin = new Kafka({ brokers, logLevel: logLevel.NOTHING }).admin()
+  const expire = async (partition: number): Promise<void> => {
+    const records = ['a', 'b'].map((value) => ({ value, partition }))
+    await eventually(() => stage.log.produce(topic, records))
+    await admin.fetchTopicOffsets(topic)
+    await admin.deleteTopicRecords({ topic, partitions: [{ partition, offset: '1' }] })
+  }
+  const copy = (gaps: 'stop' | 'skip') => {
+    const app = stage.app()
+    app.from(topic, { gaps }).to(stage.output)
+    return drain(app)
+  }
+  await stage.log.createTopic(topic, { partitions: 1 })
+  await expire(0)
+  expect(await copy('stop')).toMatchObject({ read: 1 })
+  await admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
+  await expire(1)
+  await admin.disconnect()
+  await expect(copy('stop')).rejects.toThrow(/offset 0 of .*-in-1, but records up to 1 were/)
+  expect(await copy('skip')).toMatchObject({ read: 1 })
+})
 
 const reset = ({ admin, name }: Fixture, to: 'start' | 'end' | number) => admin.reset(name, to)
 

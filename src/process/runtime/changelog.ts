@@ -35,6 +35,8 @@ const OWNER = '!owner'
 const BOOKMARK = '!bookmark'
 /** All topics of Kafka before 2.8 have an id of zeros. */
 const HAS_ID = /[^0-]/
+/** Ends the name of the last position in another topic, to which a failover may return. */
+const FORMER = '~'
 const LINEAGE_MAX = 16
 const PAGE_BYTES = 1 << 20
 /** A replay that gives up starts from nothing, so it repeats a failed read. */
@@ -55,7 +57,7 @@ type Position = readonly [
 
 interface Checkpoint {
   format: number
-  /** The newest first. Commits are numbered from 1 across all owners. */
+  /** The newest first. Commits are numbered across all owners. */
   lineage: readonly Tenure[]
   /** By `positionName`. */
   readonly positions: Record<string, Position>
@@ -140,19 +142,12 @@ export class Changelog {
     const shared = positions[positionName(topic, partition)]
     if (shared && this.inherited.includes(reader?.split(' ')[0] ?? '')) positions[name] ??= shared
     const stored = positions[name]
-    const found = this.#layout.topic(topic)
-    const [offset, id, changelogId, , originalId = found.originalId] = stored ?? []
-    if (stored === undefined || id === found.id) return offset
+    if (!this.#isReplaced(topic, stored)) return stored?.[0]
+    const { originalId } = this.#layout.topic(topic)
     // A mirror that was copied again has the same offsets, but may lack a table's deletions.
-    if (changelogId === this.#topic.id)
-      return !reader && stored[4] === found.originalId && HAS_ID.test(originalId)
-        ? offset
-        : undefined
-    // In another cluster all topics have other ids.
-    if (originalId === found.originalId) return offset
-    // Each cluster has its own topic of this name, and the processor may return.
-    positions[`${name} ${originalId}`] = stored
-    return positions[`${name} ${found.originalId}`]?.[0]
+    return [reader ? undefined : stored, positions[name + FORMER]].find(
+      (one) => one?.[4] === originalId && HAS_ID.test(originalId),
+    )?.[0]
   }
 
   /** Whether the group lacks the offset of a partition that was read, as after its expiry. */
@@ -160,13 +155,16 @@ export class Changelog {
     return position > 0 && !this.#offsets.has(positionName(topic, partition))
   }
 
-  /** How long a table's reader has not seen the end, as a share of `delete.retention.ms`. */
+  /**
+   * How long a table's reader has not seen the end, as a share of `delete.retention.ms`. It is
+   * Infinity for any input whose topic was replaced.
+   */
   awayShare({ source: { topic, reader }, partition }: Input): number {
     const { isCompacted, tombstoneMs } = this.#layout.topic(topic)
     const stored = this.#checkpoint.positions[positionName(topic, partition, reader)]
-    if (reader === undefined || stored === undefined) return 0
-    if (this.positionIn(topic, partition, reader) === undefined) return Infinity
-    return isCompacted ? (Date.now() - (stored[3] ?? Infinity)) / Math.max(tombstoneMs, 1000) : 0
+    if (this.#isReplaced(topic, stored)) return Infinity
+    if (!reader || !isCompacted) return 0
+    return (Date.now() - (stored?.[3] ?? Infinity)) / Math.max(tombstoneMs, 1000)
   }
 
   /** Whether a link has removed records below the committed position since that commit. */
@@ -243,7 +241,8 @@ export class Changelog {
     amend: (error: unknown) => void,
   ): Promise<void> {
     const checkpoint = this.#checkpoint
-    const number = this.#commits + 1
+    // From the clock, so that the group's offsets expose the mirrors of a deleted processor.
+    const number = (this.#commits || Date.now()) + 1
     const earlier = checkpoint.lineage.filter(([owner]) => owner !== this.#owner)
     checkpoint.lineage = [[this.#owner, number], ...earlier.toSpliced(LINEAGE_MAX)]
     const nowMs = Date.now()
@@ -253,9 +252,11 @@ export class Changelog {
     for (const { topic, partition, name, position: offset, isAtEnd } of feeds) {
       const place = positionName(topic, partition)
       if (offset < 0) continue
-      const atMs = isAtEnd ? nowMs : (checkpoint.positions[name]?.[3] ?? nowMs)
+      const last = checkpoint.positions[name]
+      const atMs = isAtEnd ? nowMs : (last?.[3] ?? nowMs)
       const { id, originalId, rewinds } = this.#layout.topic(topic)
       const { length } = rewindsIn(rewinds, partition)
+      if (last?.[4] && last[4] !== originalId) checkpoint.positions[name + FORMER] = last
       checkpoint.positions[name] = [offset, id, this.#topic.id, atMs, originalId, length]
       if (offset < (lowest.get(place)?.offset ?? Infinity))
         lowest.set(place, { topic, partition, offset, expected: this.#offsets.get(place) ?? null })
@@ -299,6 +300,13 @@ export class Changelog {
 
   get #commits(): number {
     return this.#checkpoint.lineage[0]?.[1] ?? 0
+  }
+
+  /** Whether a position is in another topic. In another cluster all topics have other ids. */
+  #isReplaced(topic: string, stored: Position | undefined): boolean {
+    const found = this.#layout.topic(topic)
+    const [, id = found.id, changelogId, , originalId = found.originalId] = stored ?? []
+    return id !== found.id && (changelogId === this.#topic.id || originalId !== found.originalId)
   }
 
   /** An output that was made anew lacks rows. Another program or cluster may go on without them. */
@@ -393,7 +401,6 @@ export class Changelog {
       ...place,
       position,
       pageBytes: PAGE_BYTES,
-      skipsGaps: false,
     })
     let checkpointAt = -1
     let wasInterrupted = false

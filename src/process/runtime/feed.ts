@@ -15,7 +15,9 @@ export interface FeedOptions {
   readonly position: number | undefined
   readonly pageBytes: number
   /** Whether to go on at the start if the position is before it. */
-  readonly skipsGaps: boolean
+  readonly skipsGaps?: boolean
+  /** Set for a mirror, whose link may still be copying the records before the position. */
+  readonly readOnly?: string | undefined
   /** Absent for the processor's own topics. */
   readonly source?: Source
   /** Gets all records before the reader does, with their keys as they are stored. */
@@ -127,13 +129,13 @@ export class Feed {
   }
 
   #cross(offset: number, start: number): void {
-    const { topic, partition, source } = this.#options
+    const { topic, partition, source, position, readOnly } = this.#options
     if (offset >= 0 && offset < start && this.#options.skipsGaps) {
       this.#pages.push(new Page(this, new Uint8Array(), start))
       return
     }
     // The whole cluster may have gone back. Only a task that has just started can tell.
-    if (offset !== this.#options.position || this.end !== Infinity)
+    if (offset !== position || this.end !== Infinity || (readOnly && offset >= start))
       throw passing(`${topic}-${partition} has no offset ${offset}`)
     const step = source?.label
     const problem =

@@ -47,6 +47,8 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   readonly originalId: string
   /** The ends to which links have truncated its partitions, the earliest first. */
   readonly rewinds: readonly Rewind[]
+  /** Set for a mirror. */
+  readonly readOnly: string | undefined
   readonly batchBytesMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
@@ -67,8 +69,9 @@ export function layoutOf({
   name,
   partitions,
   rewinds = [],
+  readOnly,
   settings,
-}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
+}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds' | 'readOnly'>>): TopicLayout {
   const isOn = (setting: string): boolean => settings[setting]?.trim().toLowerCase() === 'true'
   return {
     id,
@@ -76,6 +79,7 @@ export function layoutOf({
     name,
     partitions,
     rewinds,
+    readOnly,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: settings['cleanup.policy']?.includes('compact') === true,
@@ -86,12 +90,15 @@ export function layoutOf({
   }
 }
 
-/** Returns the offset that a reset has chosen in a partition. */
+/** Returns the offset that a reset has chosen, or 0 in a partition that the topic has gained. */
 export const startIn = (
   starts: Readonly<Record<string, number>>,
-  { id, originalId }: TopicLayout,
+  { id, name, originalId }: TopicLayout,
   partition: number,
-): number | undefined => starts[`${id} ${partition}`] ?? starts[`${originalId} ${partition}`]
+): number | undefined =>
+  starts[`${id} ${partition}`] ??
+  starts[`${originalId} ${partition}`] ??
+  (partition >= Number(starts[name]) ? 0 : undefined)
 
 const describe = (gateway: Gateway, name: string, step: string | undefined): Promise<Topic> =>
   gateway.json(pathOf(name), { purpose: `describe the topic '${name}'`, step })
@@ -218,18 +225,10 @@ export class Layout {
       await new Alarm().sleep(Math.min(probe.atMs - Date.now(), 0) + PROBE_MS * length)
       probe.next = undefined
       probe.atMs = Date.now()
-      const feeds = Array.from(
-        { length },
-        (_, partition) =>
-          new Feed(this.#gateway, {
-            topic,
-            partition,
-            position: 0,
-            pageBytes: 0,
-            skipsGaps: false,
-          }),
+      const ends = Array.from({ length }, (_, partition) =>
+        new Feed(this.#gateway, { topic, partition, position: 0, pageBytes: 0 }).probe(),
       )
-      return Promise.all(feeds.map((feed) => feed.probe())).catch(async (error: unknown) => {
+      return Promise.all(ends).catch(async (error: unknown) => {
         const throttle = refusalOf(error, 429)
         if (throttle === undefined) throw error
         await new Alarm().sleep(throttle.retryAfterMs)

@@ -159,7 +159,6 @@ export class Runner {
     this.#shuffle = new Feed(gateway, {
       ...startOf(shuffle.name, index),
       pageBytes: PAGE_BYTES,
-      skipsGaps: false,
     })
     const pageBytes = Math.ceil(PAGE_BYTES / Math.sqrt(this.#task.inputs.length))
     this.#inlets = this.#task.inputs.map((input) => {
@@ -170,18 +169,19 @@ export class Runner {
         pageBytes,
         source,
         skipsGaps,
+        readOnly: layout.topic(source.topic).readOnly,
         inspect: source.isTable
           ? placementCheck(changelog.placements, layout.topic(source.topic))
           : undefined,
       })
       const share = changelog.awayShare(input)
-      let cause = share > 1 && 'was unread for longer than its delete.retention.ms'
-      if (share === Infinity) cause = 'was made anew'
-      if (changelog.isRewound(input)) cause = 'was truncated by a link'
+      let cause = share > 1 && 'unread for longer than its delete.retention.ms'
+      if (share === Infinity) cause = 'made anew'
+      if (changelog.isRewound(input)) cause = 'truncated by a link'
       if (cause)
         deps.member.warn(
-          `The topic of ${source.label} ${cause}, so the steps after it may keep rows that ` +
-            'are gone: give them new names, or reset the processor.',
+          `The topic of ${source.label} was ${cause}, so the steps after it may repeat, lack or keep ` +
+            'records: give them new names, or reset the processor.',
         )
       const isBarred = barrier?.topic === source.topic && barrier.partition === partition
       const stopAt = isBarred ? Number(barrier.offset) : Infinity
@@ -357,11 +357,11 @@ export class Runner {
     return (
       changelog.doubts.length > 0 ||
       this.#feeds.some((feed) => changelog.lacks(feed)) ||
-      this.#inlets.some(({ feed, input }) => feed.isAtEnd && changelog.awayShare(input) > 0.5) ||
       this.#inlets.some(
         ({ feed, input }) =>
-          feed.position >= 0 &&
-          changelog.positionIn(feed.topic, feed.partition, input.source.reader) === undefined,
+          (feed.isAtEnd && changelog.awayShare(input) > 0.5) ||
+          (feed.position >= 0 &&
+            changelog.positionIn(feed.topic, feed.partition, input.source.reader) === undefined),
       )
     )
   }

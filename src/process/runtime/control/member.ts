@@ -3,12 +3,12 @@
 import { random } from '../../../client/producer/partitioner.ts'
 import type { Change } from '../../../client/table/entry.ts'
 import { ProcessorError } from '../../core/error.ts'
-import type { Program } from '../../core/graph.ts'
+import { stepsOf, type Program } from '../../core/graph.ts'
 import { planOf } from '../../core/plan.ts'
 // A bundle compresses better with this before the runtime.
 import { addingSteps, differenceOf, successorOf, warningsAtStart } from './succession.ts'
 import { orMissing, passing, refusalOf, type Gateway } from '../gateway.ts'
-import { Layout, SUFFIX, stateTopicOf } from '../layout.ts'
+import { Layout, SUFFIX, stateTopicOf, type TopicLayout } from '../layout.ts'
 import type { Row } from '../remote.ts'
 import type { Intake } from '../runner.ts'
 import { fenceAtRest, isStamped, offsetsOf, otherVersionIn } from './handover.ts'
@@ -195,7 +195,11 @@ export class Member {
     const { name, program, version } = settings
     const { program: row, workers, tasks } = await readRoster(gateway, name)
     const stored = row?.value
-    const value = successorOf(stored, program, settings, layout.tasks)
+    const starts = { ...stored?.starts }
+    for (const { topic, isTable } of stepsOf(program, 'source'))
+      if (!isTable)
+        starts[topic] ??= (layout.topic(topic) as TopicLayout | undefined)?.partitions ?? 0
+    const value = successorOf(stored, program, settings, layout.tasks, starts)
     const difference = stored?.tasks ? differenceOf(stored, program, version) : null
     const isOlder = stored?.tasks && stored.programs === undefined
     if ((difference ?? isOlder) && workers.size > 0) {

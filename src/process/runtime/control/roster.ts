@@ -40,7 +40,10 @@ export interface ProgramInfo {
   /** 0 after a reset. */
   readonly tasks: number
   readonly shapes: readonly (readonly [name: string, shape: string])[]
-  /** The first offsets by topic id and partition, if a reset has chosen them. */
+  /**
+   * The first offsets by topic id and partition, if a reset has chosen them. Under a stream's topic
+   * name, the number of partitions at its first start.
+   */
   readonly starts: Readonly<Record<string, number>>
   readonly isResetting?: true
   readonly states?: readonly (readonly [name: string, state: StateInfo])[]

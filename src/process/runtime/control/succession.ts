@@ -211,6 +211,7 @@ export function successorOf(
   program: Program,
   { name, version, tasks, retired }: Identity,
   defaultTasks: number,
+  starts: ProgramInfo['starts'],
 ): ProgramInfo {
   const stored = found?.tasks && !found.programs ? upgraded(found, program) : found
   const refuse = (text: string, step?: string): never => {
@@ -295,7 +296,7 @@ export function successorOf(
     version,
     tasks: stored?.tasks || (tasks ?? defaultTasks),
     shapes: [...shapes],
-    starts: stored?.starts ?? {},
+    starts,
     states: [...states],
     inherited,
     keepsQuotes,
