@@ -135,6 +135,7 @@ export const TOPIC: Schema = object(
     partitions: unsigned('Number of partitions.'),
     replicas: unsigned('Replication factor. A single broker omits it.'),
     settings,
+    hidesSettings: { type: 'boolean', description: 'You lack the right to see the settings.' },
     isLinked: { type: 'boolean', description: 'Another cluster may have written records.' },
     originalId: { type: 'string', description: 'Its first id, if a link has copied it.' },
     retryId: { type: 'string', description: 'The id that its idempotency keys belong to.' },

@@ -123,9 +123,11 @@ export function topicRoutes(deps: GatewayDeps, topics: TopicCache): Route[] {
 function toJson(context: Context, topic: TopicInfo): object {
   const { id, name, partitions, replicas, placement } = topic
   const { isLinked, originalId, retryId, formerIds, readOnly, rewinds } = topic
-  const settings = may(context, 'settings', name) ? topic.settings : {}
+  const shown = may(context, 'settings', name)
+    ? { settings: topic.settings }
+    : { settings: {}, hidesSettings: true }
   const linked = { isLinked, originalId, retryId, formerIds, readOnly, rewinds }
-  return { id, name, partitions, replicas, settings, placement, ...linked }
+  return { id, name, partitions, replicas, ...shown, placement, ...linked }
 }
 
 /** Returns an existing topic if the caller may see it and compare it with `requested`. */

@@ -22,29 +22,21 @@ export type Result<V> = StreamRecord<V, Window | undefined>
 /** A store in memory. */
 export class MemoryStore implements Store {
   readonly entries: Map<string, string> = new Map()
-  #sorted: string[] | null = null
 
   get(key: string): string | null {
     return this.entries.get(key) ?? null
   }
 
   scan({ after, before, limit }: Range): Entry[] {
-    this.#sorted ??= [...this.entries.keys()].sort()
-    const found: Entry[] = []
-    let low = 0
-    for (let high = this.#sorted.length; low < high;) {
-      const middle = (low + high) >> 1
-      if ((this.#sorted[middle] as string) > after) high = middle
-      else low = middle + 1
-    }
-    for (let key; found.length < limit && (key = this.#sorted[low++] ?? before) < before;)
-      if (this.entries.has(key)) found.push([key, this.get(key)])
-    return found
+    return [...this.entries.keys()]
+      .filter((key) => key > after && key < before)
+      .sort()
+      .toSpliced(limit)
+      .map((key) => [key, this.get(key)])
   }
 
   apply(entries: readonly Entry[]): void {
     for (const [key, value] of entries) {
-      if (value !== null && !this.entries.has(key)) this.#sorted = null
       if (value === null) this.entries.delete(key)
       else this.entries.set(key, value)
     }

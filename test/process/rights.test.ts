@@ -10,9 +10,12 @@ test('a processor asks for its rights one by one', { timeout: 180_000 }, async (
   const stage = await openFixture({ users: ['app'] })
   onTestFinished(() => stage.close())
   await statusOf(stage.builtIn(ADMIN, 'POST /v1/topics/in/records', { key: 'k' }))
-  const step = (password = passwordOf('app')) => {
-    const app = processor({ url: stage.url, name: 'p', tasks: 1, login: { user: 'app', password } })
-    app.from('in').count('n').to('out')
+  const warnings: string[] = []
+  const step = (password = passwordOf('app'), input = 'in') => {
+    const login = { user: 'app', password }
+    const onWarning = (text: string): number => warnings.push(text)
+    const app = processor({ url: stage.url, name: 'p', tasks: 1, login, onWarning })
+    app.from(input).count('n').to('out')
     return app.step({ budgetMs: 120_000 })
   }
   await expect(step('wrong')).rejects.toThrow("'token' or 'login'")
@@ -33,4 +36,11 @@ test('a processor asks for its rights one by one', { timeout: 180_000 }, async (
     )
   }
   expect(await step()).toMatchObject({ written: 1, done: true })
+  expect(warnings).toEqual([])
+
+  // Read allows Describe, so only the settings are hidden.
+  await statusOf(stage.builtIn(ADMIN, 'POST /v1/topics/more/records', { key: 'k' }))
+  await stage.add({ principal: 'User:app', resourceName: 'more', operation: READ })
+  expect(await step(undefined, 'more')).toMatchObject({ written: 1 })
+  expect(warnings).toEqual([expect.stringContaining("DescribeConfigs on 'more'")])
 })

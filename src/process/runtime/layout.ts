@@ -49,6 +49,8 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   readonly rewinds: readonly Rewind[]
   /** Set for a mirror. */
   readonly readOnly: string | undefined
+  /** Set without the right DescribeConfigs. All settings then seem to be the defaults. */
+  readonly hidesSettings: true | undefined
   readonly batchBytesMax: number
   readonly tombstoneMs: number
   readonly isCompacted: boolean
@@ -70,8 +72,12 @@ export function layoutOf({
   partitions,
   rewinds = [],
   readOnly,
+  hidesSettings,
   settings,
-}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds' | 'readOnly'>>): TopicLayout {
+}: Topic &
+  Partial<
+    Pick<TopicLayout, 'originalId' | 'rewinds' | 'readOnly' | 'hidesSettings'>
+  >): TopicLayout {
   const isOn = (setting: string): boolean => settings[setting]?.trim().toLowerCase() === 'true'
   return {
     id,
@@ -80,6 +86,7 @@ export function layoutOf({
     partitions,
     rewinds,
     readOnly,
+    hidesSettings,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     tombstoneMs: Number(settings['delete.retention.ms'] ?? DAY_MS),
     isCompacted: settings['cleanup.policy']?.includes('compact') === true,
@@ -182,10 +189,11 @@ export class Layout {
       throw new ProcessorError(`A task can read ${INPUTS_MAX} partitions: set more 'tasks'.`)
   }
 
-  /** Names one of its own topics that can lose state, because it was made or changed by hand. */
+  /** Names a topic that hides its settings, or one of its own that can lose state. */
   get warning(): string | undefined {
-    const own = [...this.#topics.values()].filter(({ name }) => name.startsWith(this.name + SUFFIX))
-    for (const { name, keepsKeys, isTiered } of own) {
+    for (const { name, hidesSettings, keepsKeys, isTiered } of this.#topics.values()) {
+      if (hidesSettings) return `Losses can go unnoticed without DescribeConfigs on '${name}'.`
+      if (!name.startsWith(this.name + SUFFIX)) continue
       if (!keepsKeys)
         return `Retention would delete state in '${name}': set cleanup.policy=compact.`
       if (!isTiered && TIERED in this.#tiering)
