@@ -180,8 +180,8 @@ export class Runner {
       if (changelog.isRewound(input)) cause = 'truncated by a link'
       if (cause)
         deps.member.warn(
-          `The topic of ${source.label} was ${cause}, so the steps after it may repeat, lack or keep ` +
-            'records: give them new names, or reset the processor.',
+          `The topic of ${source.label} was ${cause}, so the steps after it may repeat, lack or ` +
+            'keep records: give them new names, or reset the processor.',
         )
       const isBarred = barrier?.topic === source.topic && barrier.partition === partition
       const stopAt = isBarred ? Number(barrier.offset) : Infinity
