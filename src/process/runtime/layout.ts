@@ -47,6 +47,10 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   readonly originalId: string
   /** The ends to which links have truncated its partitions, the earliest first. */
   readonly rewinds: readonly Rewind[]
+  /** Set for a mirror. */
+  readonly readOnly: string | undefined
+  /** Set without the right DescribeConfigs. All settings then seem to be the defaults. */
+  readonly hidesSettings: true | undefined
   readonly batchBytesMax: number
   /** The age of the oldest record that it takes. */
   readonly ageMsMax: number
@@ -69,8 +73,13 @@ export function layoutOf({
   name,
   partitions,
   rewinds = [],
+  readOnly,
+  hidesSettings,
   settings,
-}: Topic & Partial<Pick<TopicLayout, 'originalId' | 'rewinds'>>): TopicLayout {
+}: Topic &
+  Partial<
+    Pick<TopicLayout, 'originalId' | 'rewinds' | 'readOnly' | 'hidesSettings'>
+  >): TopicLayout {
   const has = (setting: string, word = /true/i): boolean => word.test(settings[setting] ?? '')
   return {
     id,
@@ -78,6 +87,8 @@ export function layoutOf({
     name,
     partitions,
     rewinds,
+    readOnly,
+    hidesSettings,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     ageMsMax: has('message.timestamp.type', /append/i)
       ? Infinity
@@ -95,12 +106,15 @@ export function layoutOf({
   }
 }
 
-/** Returns the offset that a reset has chosen in a partition. */
+/** Returns the offset that a reset has chosen, or 0 in a partition that the topic has gained. */
 export const startIn = (
   starts: Readonly<Record<string, number>>,
-  { id, originalId }: TopicLayout,
+  { id, name, originalId }: TopicLayout,
   partition: number,
-): number | undefined => starts[`${id} ${partition}`] ?? starts[`${originalId} ${partition}`]
+): number | undefined =>
+  starts[`${id} ${partition}`] ??
+  starts[`${originalId} ${partition}`] ??
+  (partition >= Number(starts[name]) ? 0 : undefined)
 
 const describe = (gateway: Gateway, name: string, step: string | undefined): Promise<Topic> =>
   gateway.json(pathOf(name), { purpose: `describe the topic '${name}'`, step })
@@ -184,10 +198,11 @@ export class Layout {
       throw new ProcessorError(`A task can read ${INPUTS_MAX} partitions: set more 'tasks'.`)
   }
 
-  /** Names one of its own topics that can lose state, because it was made or changed by hand. */
+  /** Names a topic that hides its settings, or one of its own that can lose state. */
   get warning(): string | undefined {
-    const own = [...this.#topics.values()].filter(({ name }) => name.startsWith(this.name + SUFFIX))
-    for (const { name, keepsKeys, isTiered } of own) {
+    for (const { name, hidesSettings, keepsKeys, isTiered } of this.#topics.values()) {
+      if (hidesSettings) return `Losses can go unnoticed without DescribeConfigs on '${name}'.`
+      if (!name.startsWith(this.name + SUFFIX)) continue
       if (!keepsKeys)
         return `Retention would delete state in '${name}': set cleanup.policy=compact.`
       if (!isTiered && TIERED in this.#tiering)
@@ -227,18 +242,10 @@ export class Layout {
       await new Alarm().sleep(Math.min(probe.atMs - Date.now(), 0) + PROBE_MS * length)
       probe.next = undefined
       probe.atMs = Date.now()
-      const feeds = Array.from(
-        { length },
-        (_, partition) =>
-          new Feed(this.#gateway, {
-            topic,
-            partition,
-            position: 0,
-            pageBytes: 0,
-            skipsGaps: false,
-          }),
+      const ends = Array.from({ length }, (_, partition) =>
+        new Feed(this.#gateway, { topic, partition, position: 0, pageBytes: 0 }).probe(),
       )
-      return Promise.all(feeds.map((feed) => feed.probe())).catch(async (error: unknown) => {
+      return Promise.all(ends).catch(async (error: unknown) => {
         const throttle = refusalOf(error, 429)
         if (throttle === undefined) throw error
         await new Alarm().sleep(throttle.retryAfterMs)
