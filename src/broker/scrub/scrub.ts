@@ -2,7 +2,7 @@
 // its partition with the other replicas, and the indexes of a table too. The pass reports damaged
 // segments to the registry, whose repair follows by itself. It rewrites the other files from
 // memory.
-import { OperatingError } from '../../base/errors.ts'
+import { KafkaError, OperatingError } from '../../base/errors.ts'
 import type { FileDamage, ScrubPace } from '../../flow/inspection.ts'
 import { scrubOffsetFiles } from '../../log/scrub/offset-files.ts'
 import { scrubSegment } from '../../log/scrub/segment-check.ts'
@@ -105,13 +105,13 @@ export class Scrub {
     }
   }
 
-  /** An error of the disk skips one step. */
+  /** An error of the disk or of a partition skips one step. */
   async #attempt(place: Place, step: () => Promise<void>): Promise<void> {
     try {
       if (!this.#plan.signal.aborted) await step()
     } catch (error) {
       if (this.#plan.signal.aborted) return
-      if (!(error instanceof OperatingError)) throw error
+      if (!(error instanceof OperatingError || error instanceof KafkaError)) throw error
       this.#omit(place, error.message)
     }
   }

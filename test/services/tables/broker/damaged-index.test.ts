@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import type { VerifyReplicasResponse } from '../../../../src/wire/verify.ts'
 import { Api } from '../../../broker/authorization/secured.ts'
 import { BrokerFixture } from '../../../broker/fixture.ts'
 import { until } from '../../../support/wait.ts'
@@ -97,3 +98,68 @@ test('a scrub finds an older page in the index of a lone broker', async () => {
     await lab.close()
   }
 }, 120_000)
+
+/** Runs a scenario on a lone broker, with a way to call its tables and to verify all its files. */
+async function withLoneBroker(
+  scenario: (
+    lab: BrokerFixture,
+    put: (path: string, body: string) => Promise<number>,
+    verify: () => Promise<VerifyReplicasResponse>,
+  ) => Promise<void>,
+): Promise<void> {
+  const lab = await BrokerFixture.disk({ 'log.scrub.bytes.per.second': '0' }, 'silent')
+  const put = async (path: string, body: string): Promise<number> => {
+    const url = `http://127.0.0.1:${lab.broker.http.port}/v1/tables/${path}`
+    return (await fetch(url, { method: 'PUT', body })).status
+  }
+  const verify = async (): Promise<VerifyReplicasResponse> => {
+    const client = await lab.client()
+    const poll = (scrubId: number) => client.call(Api.verifyReplicas, 0, { scrubId, topic: null })
+    const { scrubId } = await poll(-1)
+    return until(
+      () => poll(scrubId),
+      ({ isDone }) => isDone,
+    )
+  }
+  await scenario(lab, put, verify).finally(() => lab.close())
+}
+
+test(
+  'a scrub goes on after a table whose only log is damaged',
+  () =>
+    withLoneBroker(async (lab, put, verify) => {
+      const value = 'needle'.padEnd(600_000)
+      const settings = { 'segment.bytes': '1048576', 'min.compaction.lag.ms': '3600000' }
+      for (const table of ['carts', 'users']) {
+        await put(table, JSON.stringify({ partitions: 1, settings }))
+        for (const key of 'abc') expect(await put(`${table}/keys/${key}`, value)).toBe(200)
+      }
+      await lab.restart()
+      const names = readdirSync(lab.directory ?? '', { recursive: true, encoding: 'utf8' })
+      for (const name of names.filter((one) => /^topics.*\/0+\.seg$/.test(one))) {
+        const path = join(lab.directory ?? '', name)
+        const file = readFileSync(path)
+        file.write('N', file.indexOf('needle'))
+        writeFileSync(path, file, { flag: 'r+' })
+      }
+      await lab.restart()
+      const { findings, replicas, replicasDone } = await verify()
+      expect(findings.map(({ topic }) => topic).sort()).toEqual(['carts', 'users'])
+      expect(replicasDone).toBe(replicas)
+    }),
+  120_000,
+)
+
+test(
+  'a scrub compares values that are too large to be read together',
+  () =>
+    withLoneBroker(async (_, put, verify) => {
+      const settings = { 'max.message.bytes': '10000000' }
+      await put('files', JSON.stringify({ partitions: 1, settings }))
+      // Each of the small versions makes the scrub read the large one.
+      for (const size of [...Array<number>(16).fill(1), 9_000_000])
+        expect(await put('files/keys/a', 'x'.repeat(size))).toBe(200)
+      expect(await verify()).toMatchObject({ findings: [], omissions: [] })
+    }),
+  120_000,
+)

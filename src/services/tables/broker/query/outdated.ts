@@ -1,16 +1,18 @@
 // Compares an index with its own log, for the scrubber, where no other replica can be asked. A disk
 // that has dropped a write leaves an older page, whose checksums are all valid.
+import { ErrorCode } from '../../../../base/error-codes.ts'
 import { OperatingError } from '../../../../base/errors.ts'
 import { KiB } from '../../../../base/units.ts'
-import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import { hasCode, type Target } from '../../../../broker/cluster-log/partition-lookup.ts'
 import type { ScrubPlan } from '../../../../broker/scrub/scrub.ts'
 import { batchLength, isControl, recordCount } from '../../../../record/header.ts'
 import { recordsOf } from '../../core/record.ts'
+import type { Found } from '../../ports/table-index.ts'
+import type { Applier } from '../applier.ts'
 import type { TablesDeps } from '../context.ts'
 import type { TableReplica } from '../replica.ts'
 
 const READ_BYTES = 256 * KiB
-/** So many of the largest values fit in one result. */
 const KEYS_AT_ONCE = 16
 const REACH_MS = 5000
 
@@ -36,7 +38,7 @@ export async function isOutdated(
     if (!isReached || next <= from) throw behind()
     while (writes.length > 0) {
       const some = writes.splice(0, KEYS_AT_ONCE)
-      const found = await applier.get(some.map(({ key }) => key))
+      const found = await rowsOf(applier, some)
       if (applier.generation !== generation) throw behind()
       // A key without a row is a pruned deletion, or else the count of the rows has failed.
       if (some.some(({ offset }, at) => (found[at]?.row?.revision ?? offset) < offset)) return true
@@ -45,6 +47,18 @@ export async function isOutdated(
     await pace.spend(bytes)
   }
   return false
+}
+
+/** Reads the keys one by one if their values are too large together. */
+async function rowsOf(applier: Applier, writes: readonly Write[]): Promise<readonly Found[]> {
+  try {
+    return await applier.get(writes.map(({ key }) => key))
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.MESSAGE_TOO_LARGE)) throw error
+  }
+  const found: Found[] = []
+  for (const { key } of writes) found.push(...(await applier.get([key])))
+  return found
 }
 
 const behind = (): OperatingError =>
