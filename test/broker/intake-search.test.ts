@@ -1,7 +1,13 @@
 // The intake's search finds appended batches on both sides of an offset gap, and tells of the parts
 // of a log that it cannot search.
-import { expect, it } from 'vitest'
-import { findAppended, type IntakeSearchDeps } from '../../src/broker/tier/intake-search.ts'
+import { expect, it, vi } from 'vitest'
+import { ErrorCode } from '../../src/base/error-codes.ts'
+import { KafkaError } from '../../src/base/errors.ts'
+import {
+  findAppended,
+  retryFinder,
+  type IntakeSearchDeps,
+} from '../../src/broker/tier/intake-search.ts'
 import { createClock } from '../../src/platform/clock.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import * as header from '../../src/record/header.ts'
@@ -25,10 +31,10 @@ const gap = (baseOffset: number, end: number): Uint8Array =>
 const search = (...stored: Uint8Array[]) => searchFrom({ start: 0, from: 0 }, ...stored)
 
 /** `from` is the first record that is as new as the sought batch. */
-async function searchFrom(
+function logOf(
   { start, from }: { start: number; from: number },
-  ...stored: Uint8Array[]
-): Promise<[number | undefined, unknown[]]> {
+  stored: readonly Uint8Array[],
+): { deps: IntakeSearchDeps; warnings: unknown[] } {
   const bounds = { start, end: header.nextOffset(stored.at(-1) as Uint8Array, 0) }
   const warnings: unknown[] = []
   const deps: IntakeSearchDeps = {
@@ -48,6 +54,14 @@ async function searchFrom(
       },
     },
   }
+  return { deps, warnings }
+}
+
+async function searchFrom(
+  range: { start: number; from: number },
+  ...stored: Uint8Array[]
+): Promise<[number | undefined, unknown[]]> {
+  const { deps, warnings } = logOf(range, stored)
   const sought = { partition: 0, bytes: batchAt(0, 7) }
   return [(await findAppended(deps, 'id', [sought], 1)).get(sought)?.baseOffset, warnings]
 }
@@ -93,4 +107,42 @@ it('findAppended() warns if the records just before its search are gone', async 
   expect(await searchFrom({ start: 0, from }, batchAt(from - 1, 9), last)).toEqual([undefined, []])
   const afterGap = [batchAt(0, 9), batchAt(GAP_END, 8)]
   expect(await searchFrom({ start: 0, from: GAP_END }, ...afterGap)).toEqual([undefined, []])
+})
+
+it('findAppended() warns of a batch that compaction has emptied', async () => {
+  const emptied = build([], {
+    lastOffsetDelta: 0,
+    producerId: 7,
+    producerEpoch: 0,
+    baseSequence: 0,
+  })
+  const [offset, warnings] = await search(emptied)
+  expect([offset, warnings.length]).toEqual([0, 1])
+})
+
+it('retryFinder() reads the log once for all waves, and a retry once more', async () => {
+  const { deps } = logOf({ start: 0, from: 0 }, [batchAt(0, 7), batchAt(1, 8), batchAt(2, 9)])
+  const read = vi.spyOn(deps.log, 'read')
+  const find = retryFinder(deps, 'id')
+  const offsetOf = async (producerId: number): Promise<number | undefined> => {
+    const sought = { partition: 0, bytes: batchAt(0, producerId) }
+    return (await find([sought], 1)).get(sought)?.baseOffset
+  }
+  expect([await offsetOf(5), await offsetOf(6), await offsetOf(8)]).toEqual([
+    undefined,
+    undefined,
+    1,
+  ])
+  expect(read).toHaveBeenCalledTimes(4)
+})
+
+it('retryFinder() warns once of a damaged log, and holds up no wave', async () => {
+  const { deps, warnings } = logOf({ start: 0, from: 0 }, [batchAt(0, 7)])
+  vi.spyOn(deps.log, 'read').mockRejectedValue(
+    new KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, 'damaged'),
+  )
+  const find = retryFinder(deps, 'id')
+  for (const id of [7, 8])
+    expect((await find([{ partition: 0, bytes: batchAt(0, id) }], 1)).size).toBe(0)
+  expect(warnings).toEqual(['damaged'])
 })

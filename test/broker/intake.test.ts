@@ -169,6 +169,49 @@ it.each(['a restart', 'a lost response'])(
   },
 )
 
+it.each(['one round', 'two rounds'])(
+  'a backlog of %s does not repeat a request whose retry has reached a broker',
+  async (rounds) => {
+    const dataDir = testFolder()
+    let broker = await startIn(dataDir)
+    try {
+      const { id, store } = await topicIn(broker, dataDir)
+      const requestOf = (at: number) => [
+        { partition: 0, bytes: batchOf(`${at}`, NAMED_PRODUCER_ID_MIN + at, 0, Date.now()) },
+      ]
+      const count = PRODUCERS_MAX + 1000
+      const client = await Client.connect(broker.kafka)
+      for (const { bytes } of requestOf(count))
+        await produce(client, { name: 'orders', topicId: id }, bytes)
+      await client.close()
+      await broker.close()
+      // The requests are older than the retry.
+      const clock = Object.assign(createClock(), { wallMs: () => Date.now() - 600_000 })
+      const inbox = new Inbox({ store, clock, crypto })
+      const settled = (receipt = '') =>
+        vi.waitFor(async () => {
+          const status = await inbox.status(receipt)
+          expect(status?.state).toBe('committed')
+          return status
+        }, 60_000)
+      let receipts: string[] = []
+      for (let at = 0; at < count; at += 500) {
+        const puts = Array.from({ length: 500 }, (_, i) => inbox.put(id, requestOf(at + i)))
+        receipts = await Promise.all(puts)
+      }
+      let receipt = rounds === 'one round' ? await inbox.put(id, requestOf(count)) : null
+      broker = await startIn(dataDir)
+      await settled(receipts.at(-1))
+      receipt ??= await inbox.put(id, requestOf(count))
+      expect(await settled(receipt)).toMatchObject({ partitions: [{ baseOffset: 0 }] })
+      await store.close()
+    } finally {
+      await broker.close()
+    }
+  },
+  120_000,
+)
+
 it('a new producer continues while its first records are in the intake', async () => {
   const dataDir = testFolder()
   let broker = await startIn(dataDir)

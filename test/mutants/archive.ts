@@ -40,11 +40,17 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (isCertain) this.#certain',
     'this.#certain',
   ),
-  'drain-trusts-lost-response': testedIn('broker/intake')(
-    'does not revive its key after a lost response',
+  'drain-trusts-lost-response': drain(
+    'searches for a batch in doubt',
     'tier/intake/drain',
     'isInDoubt(bytes)',
     'false',
+  ),
+  'backlog-forgets-retries': drain(
+    'searches for a batch in doubt',
+    'tier/intake/drain',
+    '!isBacklog',
+    'true',
   ),
   'removal-is-not-recorded': testedIn('tier/cluster')(
     'the archive of a deleted topic goes although its store is away',

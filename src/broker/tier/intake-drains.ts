@@ -150,9 +150,10 @@ export class IntakeDrains {
       .map((other) => withDeadlines(other.store, clock, () => clock.monotonicMs() + LOOK_MS))
     const { isMerged, isRecalled } = this.#deps.merger
     const ports = { store, others, clock, crypto, isMerged, isRecalled }
-    const search: Pick<DrainDeps, 'tenure' | 'findAppended'> = {
+    const search: Pick<DrainDeps, 'tenure' | 'findAppended' | 'retryFinder'> = {
       tenure: (topicId) => member.image().partition(topicId, 0)?.leaderEpoch ?? -1,
       findAppended: async (...call) => (await searchCode()).findAppended(this.#deps, ...call),
+      retryFinder: async (topicId) => (await searchCode()).retryFinder(this.#deps, topicId),
     }
     const drain = new Drain({ ...ports, ...search, isOurs, present, drains, append, rejected })
     const { everyMs, receiptsMs } = this.#options

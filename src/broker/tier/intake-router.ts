@@ -3,9 +3,12 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
 import { MiB } from '../../base/units.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import type { PeerMethod } from '../../peer/calls.ts'
 import { peerMethod } from '../../peer/methods.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Compression } from '../../ports/compression.ts'
+import type { Telemetry } from '../../ports/telemetry.ts'
 import { UNCOMMITTED, type Appended } from '../../ports/upstream.ts'
 import { compareBatch } from '../../record/compare.ts'
 import { producerId } from '../../record/header.ts'
@@ -18,6 +21,9 @@ import { drainsTopic, hasPeers, type TierMember } from './membership.ts'
 
 /** Both batches of a comparison have passed the limits of their topic. */
 export const DECOMPRESSED_BYTES_MAX: number = 1024 * MiB
+
+/** The warning for a duplicate whose original is deleted. Its receipt is like any other. */
+export const UNCOMPARED = 'a batch is dropped as a duplicate without a comparison'
 
 /** A batch with its topic. See `DrainDeps.append`. */
 interface Addressed extends IntakeBatch {
@@ -36,6 +42,8 @@ export interface IntakeRouterDeps {
   readonly member: TierMember
   readonly log: Pick<ClusterLog, 'atLeader' | 'appendHere' | 'read'>
   readonly compression: Compression
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  readonly telemetry: Pick<Telemetry, 'log'>
   /** Takes the batches that a service merges with its state, and calls `append` for any other. */
   readonly merger: {
     drain(topicId: string, batch: Uint8Array, append: () => Promise<Appended>): Promise<Appended>
@@ -61,6 +69,7 @@ export class IntakeRouter {
   readonly #last = new Map<string, Promise<Appended>>()
   /** The first append in flight, by partition. */
   readonly #first = new Map<string, Promise<Appended>>()
+  readonly #lines = new LogLimiter({ linesMax: 10 })
 
   constructor(deps: IntakeRouterDeps) {
     this.#deps = deps
@@ -121,14 +130,15 @@ export class IntakeRouter {
     return merger.drain(topicId, bytes, async () => {
       const options = { isFromIntake: true, needsProducer }
       const appended = await log.appendHere({ topicId, partition }, bytes, options)
-      if (appended.isDuplicate) await this.#checkSame(batch, appended.baseOffset)
+      if (appended.isDuplicate) await this.#checkSame(topic.name, batch, appended.baseOffset)
       return appended
     })
   }
 
   /** Rejects a duplicate that has other records than the original, which the log would drop. */
-  async #checkSame({ topicId, partition, bytes }: Addressed, from: number): Promise<void> {
-    const { log, compression } = this.#deps
+  async #checkSame(topic: string, batch: Addressed, from: number): Promise<void> {
+    const { log, compression, clock, telemetry } = this.#deps
+    const { topicId, partition, bytes } = batch
     const found = await log
       .read({ topicId, partition }, { from, bytesMax: 1, waitMs: 0 }, UNCOMMITTED)
       .catch((error: unknown) => {
@@ -138,7 +148,13 @@ export class IntakeRouter {
       })
     try {
       const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
-      if (compareBatch(found?.parts ?? [], from, bytes, source) !== 'different') return
+      const comparison = compareBatch(found?.parts ?? [], from, bytes, source)
+      const producer = producerId(bytes, 0)
+      if (comparison === 'gone' && this.#lines.admits(clock.monotonicMs(), String(producer))) {
+        const fields = { topic, partition, producer, offset: from }
+        telemetry.log('warn', UNCOMPARED, fields)
+      }
+      if (comparison !== 'different') return
     } finally {
       found?.release()
     }

@@ -2,6 +2,10 @@
 // drain or from a gateway's own attempt. A busy partition forgets their producers within seconds,
 // and would then append them again. The stored batches still carry the producer's id, epoch and
 // sequence.
+//
+// A client that has lost its 202 may also have sent its retry to a broker. That can be any batch of
+// a backlog, so one pass per round notes the offsets of all producers' batches.
+import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
 import { PRODUCERS_MAX } from '../../log/state/partition-state.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -11,12 +15,12 @@ import { UNCOMMITTED, type Appended, type Bounds } from '../../ports/upstream.ts
 import { compareBatch } from '../../record/compare.ts'
 import * as header from '../../record/header.ts'
 import { GAP_OFFSETS_MIN, spansGap } from '../../tier/bucket/offset-gap.ts'
-import { isTransient } from '../../tier/intake/drain.ts'
+import { isTransient, type Finder } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
-import type { Target } from '../cluster-log/partition-lookup.ts'
+import { hasCode, type Target } from '../cluster-log/partition-lookup.ts'
 import { visitBatches } from '../cluster-log/scan.ts'
-import { DECOMPRESSED_BYTES_MAX } from './intake-router.ts'
+import { DECOMPRESSED_BYTES_MAX, UNCOMPARED } from './intake-router.ts'
 
 /** Dependencies of `findAppended`. */
 export interface IntakeSearchDeps {
@@ -40,6 +44,9 @@ const REMEMBERED_OFFSETS = PRODUCERS_MAX / 2
 const SKEW_MS = 60_000
 /** A partition without a leader must not hold up the drains of other topics. */
 const LEADER_WAIT_MS = 1_000
+
+/** The most batches that one round notes. The first ones have the prompt retries. */
+const NOTED_MAX = 250_000
 
 const COMPACTED = 'Compaction has removed some of the records'
 
@@ -69,6 +76,77 @@ export async function findAppended(
       telemetry.log('warn', 'intake may repeat records', { ...target, reason })
   }
   return found
+}
+
+/** The batches of one partition below the offset `to`. */
+interface Noted {
+  /** By identity. */
+  readonly offsets: Map<string, number>
+  /** Infinite once the search has given up. */
+  to: number
+}
+
+/** Implements `DrainDeps.retryFinder`. It warns once of a log that it cannot search in full. */
+export function retryFinder(deps: IntakeSearchDeps, topicId: string): Finder {
+  const { log, clock, telemetry } = deps
+  const partitions = new Map<number, Noted>()
+  let count = 0
+
+  /** Notes the batches that the log has gained. Returns why it has ended early, or null. */
+  async function follow(target: Target, noted: Noted, bounds: Bounds): Promise<string | null> {
+    const note = (batchView: Uint8Array): void => {
+      if (header.producerId(batchView, 0) < 0) return
+      noted.offsets.set(identityOf(batchView), header.baseOffset(batchView, 0))
+      count++
+    }
+    for (noted.to = Math.max(noted.to, bounds.start); noted.to < bounds.end;) {
+      if (count >= NOTED_MAX) return `Only ${NOTED_MAX} batches were searched for retries`
+      noted.to = await visitBatches(deps, target, noted.to, note)
+    }
+    return null
+  }
+
+  async function find(target: Target, search: Search, sinceMs: number): Promise<void> {
+    const call = { ...UNCOMMITTED, deadlineMs: clock.monotonicMs() + LEADER_WAIT_MS }
+    const bounds = await log.bounds(target, call).catch(nullIfRefused)
+    if (bounds === null) return
+    const known = partitions.get(target.partition)
+    const noted = known ?? { offsets: new Map<string, number>(), to: bounds.start }
+    partitions.set(target.partition, noted)
+    let reason: string | null
+    try {
+      if (known === undefined) {
+        // A retry with old timestamps is not found by time.
+        const from = await log.offsetAt(target, sinceMs, UNCOMMITTED)
+        noted.to = Math.max(Math.min(from, bounds.end - PRODUCERS_MAX), bounds.end - OFFSETS_MAX)
+      }
+      reason = await follow(target, noted, bounds)
+      await search.visitNoted(noted.offsets, bounds)
+    } catch (error) {
+      // A leader reports a damaged segment like any other failure of its disk.
+      const isPassing = !hasCode(error, ErrorCode.KAFKA_STORAGE_ERROR)
+      reason = reasonOf(error, isPassing && noted.to >= (bounds.localStart ?? 0))
+    }
+    if (reason === null || noted.to === Infinity) return
+    noted.to = Infinity
+    telemetry.log('warn', 'intake may repeat records', { ...target, reason })
+  }
+
+  return async (batches, sinceMs) => {
+    const found: Found = new Map()
+    for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
+      const target = { topicId, partition }
+      await find(target, new Search(deps, target, own, found), sinceMs)
+    }
+    return found
+  }
+}
+
+/** Rethrows an error that is worth a wait. Damage or an archive must not hold up the intake. */
+function reasonOf(error: unknown, mayWait: boolean): string {
+  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+  if (mayWait && isTransient(error) && !isDamage(error)) throw error
+  return error.message
 }
 
 /** The search of one partition. */
@@ -108,10 +186,17 @@ class Search {
       if (from <= start) return 'Retention has removed the earlier records'
       return (await this.#isCompactedAway(from - 1)) ? COMPACTED : null
     } catch (error) {
-      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-      // Damage or an unreachable archive must not hold up the intake for ever.
-      if (this.#at >= localStart && isTransient(error) && !isDamage(error)) throw error
-      return error.message
+      return reasonOf(error, this.#at >= localStart)
+    }
+  }
+
+  /** Reads only those sought batches whose offsets are known. */
+  async visitNoted(offsets: ReadonlyMap<string, number>, { start }: Bounds): Promise<void> {
+    const wanted = [...this.#sought.keys()].flatMap((identity) => offsets.get(identity) ?? [])
+    this.#at = start
+    for (const at of wanted.sort((a, b) => a - b)) {
+      if (at < this.#at) continue
+      this.#at = await visitBatches(this.#deps, this.#target, at, (stored) => this.#match(stored))
     }
   }
 
@@ -145,15 +230,18 @@ class Search {
 
   /** Notes a stored batch that is sought. One with other records is left to the append. */
   #match(stored: Uint8Array): void {
-    const { compression, merger } = this.#deps
+    const { compression, merger, telemetry } = this.#deps
     const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
     for (const batch of this.#sought.get(identityOf(stored)) ?? []) {
       const [baseOffset, endOffset] = [header.baseOffset(stored, 0), header.nextOffset(stored, 0)]
       // The producer id of a merged batch is a hash of its content.
-      const isSame =
-        merger.isMerged(batch.bytes) ||
-        compareBatch([stored], baseOffset, batch.bytes, source) !== 'different'
-      if (isSame) this.#found.set(batch, { baseOffset, endOffset, isDuplicate: true })
+      const comparison = merger.isMerged(batch.bytes)
+        ? 'same'
+        : compareBatch([stored], baseOffset, batch.bytes, source)
+      if (comparison === 'different') continue
+      this.#found.set(batch, { baseOffset, endOffset, isDuplicate: true })
+      const fields = { ...this.#target, producer: header.producerId(stored, 0), offset: baseOffset }
+      if (comparison === 'gone') telemetry.log('warn', UNCOMPARED, fields)
     }
   }
 }

@@ -2,7 +2,8 @@
 // drain appends an object's batches, writes its receipt and only then deletes it. After an
 // interruption it starts again, and producer sequences prevent duplicates. A busy log forgets
 // producers, so the drain then first searches the log for the batches of the interrupted wave.
-// It does the same for a batch whose gateway has had no response from a broker.
+// It does the same for a batch whose gateway has had no response from a broker. A long backlog
+// makes the log forget too, so the drain then searches for retries that have gone to a broker.
 //
 // A topic's objects are appended in waves, in order of arrival, which preserves each sender's
 // order. A permanently rejected object is quarantined. A deferred object keeps its position.
@@ -40,6 +41,12 @@ const wavesCode = lazy(() => import('./waves.ts'))
 /** An appended batch. It has a `partition` other than -1 if a service has chosen that. */
 type Placed = Appended & { readonly partition?: number }
 
+/** Finds those batches in a topic's log that were appended since the wall time `sinceMs`. */
+export type Finder = (
+  batches: readonly IntakeBatch[],
+  sinceMs: number,
+) => Promise<ReadonlyMap<IntakeBatch, Appended>>
+
 /** Dependencies of Drain. */
 export interface DrainDeps extends Pick<WavesDeps, 'isMerged'> {
   readonly store: ObjectStore
@@ -68,6 +75,8 @@ export interface DrainDeps extends Pick<WavesDeps, 'isMerged'> {
     batches: readonly IntakeBatch[],
     sinceMs: number,
   ): Promise<ReadonlyMap<IntakeBatch, Appended>>
+  /** Like `findAppended`, for all waves of one round. It reads each part of the log only once. */
+  retryFinder?(topicId: string): Promise<Finder>
   /** Reports the rejected requests of an object, which the bucket keeps under `key`. */
   rejected?(key: string, count: number, why: string): void
 }
@@ -89,6 +98,10 @@ const SEQUENCE_GAP_TIMEOUT_MS = 600_000
 
 /** An interrupted wave has the oldest pending objects, and a new drain can split it in two. */
 const DOUBTFUL_WAVES = 2
+/** A round of so many batches displaces much of the log's memory of 10,000 producers. */
+const BACKLOG_BATCHES = 2000
+/** A gateway's clock may be this far ahead. */
+const SKEW_MS = 60_000
 
 /** Transient error codes. A later round retries the request. */
 const TRANSIENT_CODES: ReadonlySet<number> = new Set([
@@ -126,6 +139,11 @@ interface TopicRound {
   others: OtherIntakes | null
   /** The batches of the current wave that the search has found. */
   found: ReadonlyMap<IntakeBatch, Appended>
+  /** Whether another drain may have begun the backlog. */
+  readonly isResumed: boolean
+  /** The number of batches up to the current wave. */
+  batches: number
+  findRetries?: Finder | undefined
 }
 
 const isDeferred = (deferred: Deferred, { bytes }: IntakeBatch): boolean =>
@@ -150,6 +168,8 @@ export class Drain {
   readonly #appended = new Map<string, Map<number, Placed[]>>()
   /** The tenure of each topic whose last round has left no append in doubt. */
   readonly #certain = new Cache<string, number>({ entriesMax: ROUND_MAX })
+  /** The wall time of each topic's last wave of a backlog. Retries before it may be forgotten. */
+  readonly #backlogMs = new Cache<string, number>({ entriesMax: ROUND_MAX })
   /** The lowest topic id of the next round. It rotates so that a stuck topic starves no others. */
   #firstTopicId = ''
 
@@ -227,9 +247,16 @@ export class Drain {
   /** Drains one topic wave by wave. Stops early if it is unavailable or waits for another store. */
   async #drainTopic(topicId: string, waiting: readonly ListedIntake[]): Promise<Drained> {
     const done = { committed: 0, rejected: 0, left: waiting.length }
-    const round: TopicRound = { deferred: new Map(), others: null, found: new Map() }
     const tenure = this.#deps.tenure?.(topicId) ?? 0
-    let searches = this.#certain.get(topicId) === tenure ? 0 : DOUBTFUL_WAVES
+    const isResumed = this.#certain.get(topicId) !== tenure
+    const round: TopicRound = {
+      deferred: new Map(),
+      others: null,
+      found: new Map(),
+      isResumed,
+      batches: 0,
+    }
+    let searches = isResumed ? DOUBTFUL_WAVES : 0
     let isCertain = true
     this.#certain.delete(topicId)
     const deleter = new DeleteQueue(this.#deps.store)
@@ -238,7 +265,7 @@ export class Drain {
       const continuing = whole.find(continuesProducer)
       if (continuing) round.others ??= await this.#order.look(continuing.name.topicId)
       const wave = round.others?.admit(whole) ?? whole
-      const found = await this.#search(topicId, wave, searches > 0)
+      const found = await this.#search(topicId, wave, round, searches > 0)
       isCertain = found !== 'stopped'
       if (found === 'stopped') break
       round.found = found ?? new Map()
@@ -266,10 +293,11 @@ export class Drain {
     return done
   }
 
-  /** Searches the log for a wave's pending batches: for all, or for those that are in doubt. */
+  /** Searches the log for a wave's pending batches: for all, for those in doubt, or for retries. */
   async #search(
     topicId: string,
     wave: readonly ReadIntake[],
+    round: TopicRound,
     seeksAll: boolean,
   ): Promise<TopicRound['found'] | 'stopped' | null> {
     const batches = wave
@@ -279,13 +307,21 @@ export class Drain {
           return request.filter((_, at) => this.#appended.get(key)?.get(i)?.[at] === undefined)
         }),
       )
-      .filter(
-        ({ bytes }) => (seeksAll || isInDoubt(bytes)) && this.#deps.isRecalled?.(bytes) !== true,
-      )
-    if (batches.length === 0) return null
+      .filter(({ bytes }) => this.#deps.isRecalled?.(bytes) !== true)
+    const { doubtful = [], others = [] } = Object.groupBy(batches, ({ bytes }) =>
+      seeksAll || isInDoubt(bytes) ? 'doubtful' : 'others',
+    )
     const sinceMs = Math.min(...wave.flatMap(({ requests, madeMs }) => (requests ? madeMs : [])))
+    round.batches += batches.length
+    if (round.batches >= BACKLOG_BATCHES) this.#backlogMs.set(topicId, this.#deps.clock.wallMs())
+    const isBacklog =
+      round.isResumed || sinceMs < (this.#backlogMs.get(topicId) ?? -Infinity) + SKEW_MS
     try {
-      return (await this.#deps.findAppended?.(topicId, batches, sinceMs)) ?? null
+      const found =
+        doubtful.length === 0 ? null : await this.#deps.findAppended?.(topicId, doubtful, sinceMs)
+      if (others.length === 0 || !isBacklog) return found ?? null
+      round.findRetries ??= await this.#deps.retryFinder?.(topicId)
+      return new Map([...(found ?? []), ...((await round.findRetries?.(others, sinceMs)) ?? [])])
     } catch (error) {
       if (isTransient(error)) return 'stopped'
       throw error

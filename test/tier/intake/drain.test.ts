@@ -10,6 +10,7 @@ import { Producers } from '../../../src/log/state/producers.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import type { Appended } from '../../../src/ports/upstream.ts'
 import * as header from '../../../src/record/header.ts'
+import { markInDoubt } from '../../../src/record/named-producers.ts'
 import { Drain } from '../../../src/tier/intake/drain.ts'
 import { Inbox } from '../../../src/tier/intake/inbox.ts'
 import { intakeKey } from '../../../src/tier/intake/intake-keys.ts'
@@ -261,6 +262,38 @@ describe('Drain', () => {
     await inbox.put(topicId, [batch(2)])
     await drain.round()
     expect(searches).toBe(2)
+  })
+
+  it('searches for a batch in doubt, and for retries only in and after a backlog', async () => {
+    const { store, inbox, nowMs } = bed()
+    const searches = new Set<string>()
+    const finder = (name: string) => () => {
+      searches.add(name)
+      return Promise.resolve(new Map<IntakeBatch, Appended>())
+    }
+    const drain = new Drain({
+      store,
+      crypto,
+      clock: { wallMs: () => nowMs },
+      isOurs: () => Promise.resolve(true),
+      append: () => Promise.resolve({ baseOffset: 0, endOffset: 1, isDuplicate: false }),
+      findAppended: finder('doubt'),
+      retryFinder: () => Promise.resolve(finder('retries')),
+    })
+    const searchesOf = async (request: IntakeBatch[]): Promise<string[]> => {
+      searches.clear()
+      await inbox.put(topicId, request)
+      await drain.round()
+      return [...searches]
+    }
+    await searchesOf([batch(1)])
+    expect(await searchesOf([batch(2)])).toEqual([])
+    const doubtful = batch(3)
+    markInDoubt(doubtful.bytes)
+    expect(await searchesOf([doubtful])).toEqual(['doubt'])
+    const backlog = Array.from({ length: 2000 }, (_, at) => batch(10 + at))
+    expect(await searchesOf(backlog)).toEqual(['retries'])
+    expect(await searchesOf([batch(4)])).toEqual(['retries'])
   })
 
   it('writes damaged receipts again', async () => {
