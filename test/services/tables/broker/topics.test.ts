@@ -169,3 +169,26 @@ test.each([1, 3])('a table whose mark lies ahead of the log is checked on %i bro
     expect(member.image().property(name)).toBeUndefined()
   }),
 )
+
+test('a watch gets past the empty key of a converted topic, even if that fills a page', () =>
+  SimCluster.run(ALONE, async (c) => {
+    const configs = { 'cleanup.policy': 'compact', 'max.message.bytes': '5000000' }
+    const topic = await c.client.createTopic('table', { partitions: 1, configs })
+    for (const key of ['', 'a']) {
+      const record = {
+        timestampMs: c.clock.wallMs(),
+        key: bytes(key),
+        value: new Uint8Array(4.5e6),
+      }
+      await c.client.produceTo(1, topic, buildBatch([record], {}, TOOLS), { partition: 0 })
+    }
+    await alter(c, 'table', TABLE)
+    const table = new SimTable(c, topic, 1)
+    await c.client.retry(() => table.entry('a'))
+    const sizes: number[] = []
+    for await (const step of table.at().watch(table.call, { from: null, to: null }, null)) {
+      sizes.push(...step.entries.map(({ key }) => key.length))
+      if (step.isCurrent || sizes.length > 2) break
+    }
+    expect(sizes).toEqual([0, 1])
+  }))

@@ -125,7 +125,13 @@ export class Watch {
   async #values(): Promise<Row[]> {
     const table = this.#table
     const after = this.#key.length === 0 ? null : { term: NO_TERM, key: this.#key }
-    const { rows, next } = await this.#deps.searches.values(table, this.#call, this.#range, after)
+    const { searches } = this.#deps
+    let { rows, next } = await searches.values(table, this.#call, this.#range, after)
+    // A converted topic may have the empty key, which stands for the start in a cursor.
+    while (next?.key.length === 0) {
+      const more = await searches.values(table, this.#call, this.#range, next)
+      ;[rows, next] = [[...rows, ...more.rows], more.next]
+    }
     this.#key = new Uint8Array(next?.key ?? NO_TERM)
     if (next === null) this.#phase = 'catching-up'
     return rows.filter(
