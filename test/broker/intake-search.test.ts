@@ -136,6 +136,13 @@ it('retryFinder() reads the log once for all waves, and a retry once more', asyn
   expect(read).toHaveBeenCalledTimes(4)
 })
 
+it('retryFinder() reads before the time of a request only if its timestamps are old', async () => {
+  const { deps } = logOf({ start: 0, from: 2 }, [batchAt(0, 7), batchAt(1, 8)])
+  const sought = [{ partition: 0, bytes: batchAt(0, 7) }]
+  expect((await retryFinder(deps, 'id')(sought, 1)).size).toBe(0)
+  expect((await retryFinder(deps, 'id')(sought, 3_600_000)).size).toBe(1)
+})
+
 it('retryFinder() warns once of a damaged log, and holds up no wave', async () => {
   const { deps, warnings } = logOf({ start: 0, from: 0 }, [batchAt(0, 7)])
   vi.spyOn(deps.log, 'read').mockRejectedValue(
@@ -145,4 +152,10 @@ it('retryFinder() warns once of a damaged log, and holds up no wave', async () =
   for (const id of [7, 8])
     expect((await find([{ partition: 0, bytes: batchAt(0, id) }], 1)).size).toBe(0)
   expect(warnings).toEqual(['damaged'])
+})
+
+it('retryFinder() warns of a log that is too long', async () => {
+  const { deps, warnings } = logOf({ start: 0, from: 0 }, [batchAt(0, 7), batchAt(20_000_000, 8)])
+  await retryFinder(deps, 'id')([{ partition: 0, bytes: batchAt(0, 7) }], 1)
+  expect(warnings).toEqual([expect.stringContaining('newest')])
 })

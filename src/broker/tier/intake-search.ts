@@ -7,6 +7,7 @@
 // a backlog, so one pass per round notes the offsets of all producers' batches.
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
 import { PRODUCERS_MAX } from '../../log/state/partition-state.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compression } from '../../ports/compression.ts'
@@ -48,9 +49,18 @@ const LEADER_WAIT_MS = 1_000
 /** The most batches that one round notes. The first ones have the prompt retries. */
 const NOTED_MAX = 250_000
 
+/** About so much of a log's end is searched for a retry that a search by time cannot find. */
+const UNDATED_BYTES = 64 * MiB
+/** A retry has the time of a broker or of another gateway, whose clock may be behind. */
+const RETRY_SKEW_MS = 2_000
+
+const TOO_LONG = `Only the newest ${OFFSETS_MAX} offsets were searched`
 const COMPACTED = 'Compaction has removed some of the records'
 
 type Found = Map<IntakeBatch, Appended>
+
+const warn = ({ telemetry }: IntakeSearchDeps, target: Target, reason: string): void =>
+  telemetry.log('warn', 'intake may repeat records', { ...target, reason })
 
 /** Implements `DrainDeps.findAppended`. It warns of a log that it cannot search in full. */
 export async function findAppended(
@@ -59,7 +69,7 @@ export async function findAppended(
   batches: readonly IntakeBatch[],
   sinceMs: number,
 ): Promise<Found> {
-  const { log, clock, merger, telemetry } = deps
+  const { log, clock, merger } = deps
   const found: Found = new Map()
   for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
     const target = { topicId, partition }
@@ -72,8 +82,7 @@ export async function findAppended(
       deps.isRestamped(topicId) ? sinceMs - SKEW_MS : sinceMs,
     )
     const reason = await new Search(deps, target, own, found).run(bounds, fromMs)
-    if (reason !== null && own.some((batch) => !found.has(batch)))
-      telemetry.log('warn', 'intake may repeat records', { ...target, reason })
+    if (reason !== null && own.some((batch) => !found.has(batch))) warn(deps, target, reason)
   }
   return found
 }
@@ -88,7 +97,7 @@ interface Noted {
 
 /** Implements `DrainDeps.retryFinder`. It warns once of a log that it cannot search in full. */
 export function retryFinder(deps: IntakeSearchDeps, topicId: string): Finder {
-  const { log, clock, telemetry } = deps
+  const { log, clock } = deps
   const partitions = new Map<number, Noted>()
   let count = 0
 
@@ -106,40 +115,63 @@ export function retryFinder(deps: IntakeSearchDeps, topicId: string): Finder {
     return null
   }
 
-  async function find(target: Target, search: Search, sinceMs: number): Promise<void> {
+  async function find(
+    target: Target,
+    own: readonly IntakeBatch[],
+    sinceMs: number,
+  ): Promise<Found> {
+    const found: Found = new Map()
     const call = { ...UNCOMMITTED, deadlineMs: clock.monotonicMs() + LEADER_WAIT_MS }
     const bounds = await log.bounds(target, call).catch(nullIfRefused)
-    if (bounds === null) return
+    if (bounds === null) return found
     const known = partitions.get(target.partition)
     const noted = known ?? { offsets: new Map<string, number>(), to: bounds.start }
     partitions.set(target.partition, noted)
     let reason: string | null
     try {
       if (known === undefined) {
-        // A retry with old timestamps is not found by time.
-        const from = await log.offsetAt(target, sinceMs, UNCOMMITTED)
-        noted.to = Math.max(Math.min(from, bounds.end - PRODUCERS_MAX), bounds.end - OFFSETS_MAX)
+        const { fromMs, offsets } = reachOf(own, sinceMs)
+        const from = await log.offsetAt(target, Math.max(0, fromMs - RETRY_SKEW_MS), UNCOMMITTED)
+        noted.to = Math.max(Math.min(from, bounds.end - offsets), bounds.end - OFFSETS_MAX)
+        // The retries of a backlog come after any gap.
+        if (from < noted.to && !spansGap(noted.to - from)) warn(deps, target, TOO_LONG)
       }
       reason = await follow(target, noted, bounds)
-      await search.visitNoted(noted.offsets, bounds)
+      await new Search(deps, target, own, found).visitNoted(noted.offsets, bounds)
     } catch (error) {
       // A leader reports a damaged segment like any other failure of its disk.
       const isPassing = !hasCode(error, ErrorCode.KAFKA_STORAGE_ERROR)
       reason = reasonOf(error, isPassing && noted.to >= (bounds.localStart ?? 0))
     }
-    if (reason === null || noted.to === Infinity) return
+    if (reason === null || noted.to === Infinity) return found
     noted.to = Infinity
-    telemetry.log('warn', 'intake may repeat records', { ...target, reason })
+    warn(deps, target, reason)
+    return found
   }
 
   return async (batches, sinceMs) => {
     const found: Found = new Map()
     for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
-      const target = { topicId, partition }
-      await find(target, new Search(deps, target, own, found), sinceMs)
+      for (const entry of await find({ topicId, partition }, own, sinceMs)) found.set(...entry)
     }
     return found
   }
+}
+
+/** Returns the least time of the batches' retries. Old timestamps need the newest `offsets` too. */
+function reachOf(
+  own: readonly IntakeBatch[],
+  sinceMs: number,
+): { readonly fromMs: number; readonly offsets: number } {
+  let [fromMs, bytes, records] = [sinceMs, 0, 0]
+  for (const batch of own) {
+    fromMs = Math.min(fromMs, header.maxTimestamp(batch.bytes, 0))
+    bytes += batch.bytes.length
+    records += header.recordCount(batch.bytes, 0)
+  }
+  if (fromMs >= sinceMs - SKEW_MS) return { fromMs, offsets: 0 }
+  const offsets = Math.ceil((UNDATED_BYTES * records) / bytes)
+  return { fromMs: sinceMs, offsets: Math.min(offsets, PRODUCERS_MAX) }
 }
 
 /** Rethrows an error that is worth a wait. Damage or an archive must not hold up the intake. */
@@ -178,7 +210,7 @@ class Search {
       const mayFit = end - from <= OFFSETS_MAX || spansGap(end - from)
       if (!mayFit || !(await this.#scan(from, end))) {
         await this.#scan(end - OFFSETS_MAX, end)
-        return `Only the newest ${OFFSETS_MAX} offsets were searched`
+        return TOO_LONG
       }
       if (this.#offsets > Math.max(this.#records, REMEMBERED_OFFSETS)) return COMPACTED
       // A search by time passes over removed records. A round offset begins a log or ends a gap.
