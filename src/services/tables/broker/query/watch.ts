@@ -13,7 +13,7 @@ import { invalid } from '../../core/decide.ts'
 import { entryOf, type Table } from '../../core/entry.ts'
 import { watchCursor, watchPosition } from '../../core/query/cursor.ts'
 import type { CursorScope, WatchPosition } from '../../core/query/cursor.ts'
-import { NO_TERM, isInRange, rowBytes } from '../../core/query/order.ts'
+import { NO_TERM, isInRange, rowBytes, type Stretch } from '../../core/query/order.ts'
 import { partitionOf } from '../../core/record.ts'
 import type { Row } from '../../ports/table-index.ts'
 import type { KeyRange, TableCall, WatchStep } from '../../ports/tables.ts'
@@ -129,7 +129,7 @@ export class Watch {
     let { rows, next } = await searches.values(table, this.#call, this.#range, after)
     // A converted topic may have the empty key, which stands for the start in a cursor.
     while (next?.key.length === 0) {
-      const more = await searches.values(table, this.#call, this.#range, next)
+      const more: Stretch = await searches.values(table, this.#call, this.#range, next)
       ;[rows, next] = [[...rows, ...more.rows], more.next]
     }
     this.#key = new Uint8Array(next?.key ?? NO_TERM)
