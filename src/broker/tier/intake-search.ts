@@ -2,7 +2,12 @@
 // drain or from a gateway's own attempt. A busy partition forgets their producers within seconds,
 // and would then append them again. The stored batches still carry the producer's id, epoch and
 // sequence.
+//
+// A client that has lost its 202 may also have sent its retry to a broker. That can be any batch of
+// a backlog, so one pass per round notes the offsets of all producers' batches.
+import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError, OperatingError, isDamage } from '../../base/errors.ts'
+import { MiB } from '../../base/units.ts'
 import { PRODUCERS_MAX } from '../../log/state/partition-state.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compression } from '../../ports/compression.ts'
@@ -11,12 +16,12 @@ import { UNCOMMITTED, type Appended, type Bounds } from '../../ports/upstream.ts
 import { compareBatch } from '../../record/compare.ts'
 import * as header from '../../record/header.ts'
 import { GAP_OFFSETS_MIN, spansGap } from '../../tier/bucket/offset-gap.ts'
-import { isTransient } from '../../tier/intake/drain.ts'
+import { isTransient, type Finder } from '../../tier/intake/drain.ts'
 import type { IntakeBatch } from '../../tier/intake/intake-object.ts'
 import type { ClusterLog } from '../cluster-log/cluster-log.ts'
-import type { Target } from '../cluster-log/partition-lookup.ts'
+import { hasCode, type Target } from '../cluster-log/partition-lookup.ts'
 import { visitBatches } from '../cluster-log/scan.ts'
-import { DECOMPRESSED_BYTES_MAX } from './intake-router.ts'
+import { DECOMPRESSED_BYTES_MAX, UNCOMPARED } from './intake-router.ts'
 
 /** Dependencies of `findAppended`. */
 export interface IntakeSearchDeps {
@@ -41,9 +46,21 @@ const SKEW_MS = 60_000
 /** A partition without a leader must not hold up the drains of other topics. */
 const LEADER_WAIT_MS = 1_000
 
+/** The most batches that one round notes. The first ones have the prompt retries. */
+const NOTED_MAX = 250_000
+
+/** About so much of a log's end is searched for a retry that a search by time cannot find. */
+const UNDATED_BYTES = 64 * MiB
+/** A retry has the time of a broker or of another gateway, whose clock may be behind. */
+const RETRY_SKEW_MS = 2_000
+
+const TOO_LONG = `Only the newest ${OFFSETS_MAX} offsets were searched`
 const COMPACTED = 'Compaction has removed some of the records'
 
 type Found = Map<IntakeBatch, Appended>
+
+const warn = ({ telemetry }: IntakeSearchDeps, target: Target, reason: string): void =>
+  telemetry.log('warn', 'intake may repeat records', { ...target, reason })
 
 /** Implements `DrainDeps.findAppended`. It warns of a log that it cannot search in full. */
 export async function findAppended(
@@ -52,7 +69,7 @@ export async function findAppended(
   batches: readonly IntakeBatch[],
   sinceMs: number,
 ): Promise<Found> {
-  const { log, clock, merger, telemetry } = deps
+  const { log, clock, merger } = deps
   const found: Found = new Map()
   for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
     const target = { topicId, partition }
@@ -65,10 +82,103 @@ export async function findAppended(
       deps.isRestamped(topicId) ? sinceMs - SKEW_MS : sinceMs,
     )
     const reason = await new Search(deps, target, own, found).run(bounds, fromMs)
-    if (reason !== null && own.some((batch) => !found.has(batch)))
-      telemetry.log('warn', 'intake may repeat records', { ...target, reason })
+    if (reason !== null && own.some((batch) => !found.has(batch))) warn(deps, target, reason)
   }
   return found
+}
+
+/** The batches of one partition below the offset `to`. */
+interface Noted {
+  /** By identity. */
+  readonly offsets: Map<string, number>
+  /** Infinite once the search has given up. */
+  to: number
+}
+
+/** Implements `DrainDeps.retryFinder`. It warns once of a log that it cannot search in full. */
+export function retryFinder(deps: IntakeSearchDeps, topicId: string): Finder {
+  const { log, clock } = deps
+  const partitions = new Map<number, Noted>()
+  let count = 0
+
+  /** Notes the batches that the log has gained. Returns why it has ended early, or null. */
+  async function follow(target: Target, noted: Noted, bounds: Bounds): Promise<string | null> {
+    const note = (batchView: Uint8Array): void => {
+      if (header.producerId(batchView, 0) < 0) return
+      noted.offsets.set(identityOf(batchView), header.baseOffset(batchView, 0))
+      count++
+    }
+    for (noted.to = Math.max(noted.to, bounds.start); noted.to < bounds.end;) {
+      if (count >= NOTED_MAX) return `Only ${NOTED_MAX} batches were searched for retries`
+      noted.to = await visitBatches(deps, target, noted.to, note)
+    }
+    return null
+  }
+
+  async function find(
+    target: Target,
+    own: readonly IntakeBatch[],
+    sinceMs: number,
+  ): Promise<Found> {
+    const found: Found = new Map()
+    const call = { ...UNCOMMITTED, deadlineMs: clock.monotonicMs() + LEADER_WAIT_MS }
+    const bounds = await log.bounds(target, call).catch(nullIfRefused)
+    if (bounds === null) return found
+    const known = partitions.get(target.partition)
+    const noted = known ?? { offsets: new Map<string, number>(), to: bounds.start }
+    partitions.set(target.partition, noted)
+    let reason: string | null
+    try {
+      if (known === undefined) {
+        const { fromMs, offsets } = reachOf(own, sinceMs)
+        const from = await log.offsetAt(target, Math.max(0, fromMs - RETRY_SKEW_MS), UNCOMMITTED)
+        noted.to = Math.max(Math.min(from, bounds.end - offsets), bounds.end - OFFSETS_MAX)
+        // The retries of a backlog come after any gap.
+        if (from < noted.to && !spansGap(noted.to - from)) warn(deps, target, TOO_LONG)
+      }
+      reason = await follow(target, noted, bounds)
+      await new Search(deps, target, own, found).visitNoted(noted.offsets, bounds)
+    } catch (error) {
+      // A leader reports a damaged segment like any other failure of its disk.
+      const isPassing = !hasCode(error, ErrorCode.KAFKA_STORAGE_ERROR)
+      reason = reasonOf(error, isPassing && noted.to >= (bounds.localStart ?? 0))
+    }
+    if (reason === null || noted.to === Infinity) return found
+    noted.to = Infinity
+    warn(deps, target, reason)
+    return found
+  }
+
+  return async (batches, sinceMs) => {
+    const found: Found = new Map()
+    for (const [partition, own] of Map.groupBy(batches, (batch) => batch.partition)) {
+      for (const entry of await find({ topicId, partition }, own, sinceMs)) found.set(...entry)
+    }
+    return found
+  }
+}
+
+/** Returns the least time of the batches' retries. Old timestamps need the newest `offsets` too. */
+function reachOf(
+  own: readonly IntakeBatch[],
+  sinceMs: number,
+): { readonly fromMs: number; readonly offsets: number } {
+  let [fromMs, bytes, records] = [sinceMs, 0, 0]
+  for (const batch of own) {
+    fromMs = Math.min(fromMs, header.maxTimestamp(batch.bytes, 0))
+    bytes += batch.bytes.length
+    records += header.recordCount(batch.bytes, 0)
+  }
+  if (fromMs >= sinceMs - SKEW_MS) return { fromMs, offsets: 0 }
+  const offsets = Math.ceil((UNDATED_BYTES * records) / bytes)
+  return { fromMs: sinceMs, offsets: Math.min(offsets, PRODUCERS_MAX) }
+}
+
+/** Rethrows an error that is worth a wait. Damage or an archive must not hold up the intake. */
+function reasonOf(error: unknown, mayWait: boolean): string {
+  if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
+  if (mayWait && isTransient(error) && !isDamage(error)) throw error
+  return error.message
 }
 
 /** The search of one partition. */
@@ -100,7 +210,7 @@ class Search {
       const mayFit = end - from <= OFFSETS_MAX || spansGap(end - from)
       if (!mayFit || !(await this.#scan(from, end))) {
         await this.#scan(end - OFFSETS_MAX, end)
-        return `Only the newest ${OFFSETS_MAX} offsets were searched`
+        return TOO_LONG
       }
       if (this.#offsets > Math.max(this.#records, REMEMBERED_OFFSETS)) return COMPACTED
       // A search by time passes over removed records. A round offset begins a log or ends a gap.
@@ -108,10 +218,17 @@ class Search {
       if (from <= start) return 'Retention has removed the earlier records'
       return (await this.#isCompactedAway(from - 1)) ? COMPACTED : null
     } catch (error) {
-      if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-      // Damage or an unreachable archive must not hold up the intake for ever.
-      if (this.#at >= localStart && isTransient(error) && !isDamage(error)) throw error
-      return error.message
+      return reasonOf(error, this.#at >= localStart)
+    }
+  }
+
+  /** Reads only those sought batches whose offsets are known. */
+  async visitNoted(offsets: ReadonlyMap<string, number>, { start }: Bounds): Promise<void> {
+    const wanted = [...this.#sought.keys()].flatMap((identity) => offsets.get(identity) ?? [])
+    this.#at = start
+    for (const at of wanted.sort((a, b) => a - b)) {
+      if (at < this.#at) continue
+      this.#at = await visitBatches(this.#deps, this.#target, at, (stored) => this.#match(stored))
     }
   }
 
@@ -145,15 +262,18 @@ class Search {
 
   /** Notes a stored batch that is sought. One with other records is left to the append. */
   #match(stored: Uint8Array): void {
-    const { compression, merger } = this.#deps
+    const { compression, merger, telemetry } = this.#deps
     const source = { compression, decompressedMax: DECOMPRESSED_BYTES_MAX }
     for (const batch of this.#sought.get(identityOf(stored)) ?? []) {
       const [baseOffset, endOffset] = [header.baseOffset(stored, 0), header.nextOffset(stored, 0)]
       // The producer id of a merged batch is a hash of its content.
-      const isSame =
-        merger.isMerged(batch.bytes) ||
-        compareBatch([stored], baseOffset, batch.bytes, source) !== 'different'
-      if (isSame) this.#found.set(batch, { baseOffset, endOffset, isDuplicate: true })
+      const comparison = merger.isMerged(batch.bytes)
+        ? 'same'
+        : compareBatch([stored], baseOffset, batch.bytes, source)
+      if (comparison === 'different') continue
+      this.#found.set(batch, { baseOffset, endOffset, isDuplicate: true })
+      const fields = { ...this.#target, producer: header.producerId(stored, 0), offset: baseOffset }
+      if (comparison === 'gone') telemetry.log('warn', UNCOMPARED, fields)
     }
   }
 }
