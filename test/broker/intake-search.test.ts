@@ -143,6 +143,14 @@ it('retryFinder() reads before the time of a request only if its timestamps are 
   expect((await retryFinder(deps, 'id')(sought, 3_600_000)).size).toBe(1)
 })
 
+it('retryFinder() warns if old timestamps can hide a retry', async () => {
+  const { deps, warnings } = logOf({ start: 0, from: 20_001 }, [batchAt(0, 7), batchAt(20_000, 8)])
+  expect((await retryFinder(deps, 'id')([{ partition: 0, bytes: batchAt(0, 7) }], 3e6)).size).toBe(
+    0,
+  )
+  expect(warnings).toEqual([expect.stringContaining('old timestamps')])
+})
+
 it('retryFinder() warns once of a damaged log, and holds up no wave', async () => {
   const { deps, warnings } = logOf({ start: 0, from: 0 }, [batchAt(0, 7)])
   vi.spyOn(deps.log, 'read').mockRejectedValue(

@@ -55,6 +55,7 @@ const UNDATED_BYTES = 64 * MiB
 const RETRY_SKEW_MS = 2_000
 
 const TOO_LONG = `Only the newest ${OFFSETS_MAX} offsets were searched`
+const UNDATED = 'Records with old timestamps were sought only near the end'
 const COMPACTED = 'Compaction has removed some of the records'
 
 type Found = Map<IntakeBatch, Appended>
@@ -135,6 +136,7 @@ export function retryFinder(deps: IntakeSearchDeps, topicId: string): Finder {
         noted.to = Math.max(Math.min(from, bounds.end - offsets), bounds.end - OFFSETS_MAX)
         // The retries of a backlog come after any gap.
         if (from < noted.to && !spansGap(noted.to - from)) warn(deps, target, TOO_LONG)
+        else if (offsets > 0 && noted.to > bounds.start) warn(deps, target, UNDATED)
       }
       reason = await follow(target, noted, bounds)
       await new Search(deps, target, own, found).visitNoted(noted.offsets, bounds)
