@@ -48,9 +48,9 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
   /** The ends to which links have truncated its partitions, the earliest first. */
   readonly rewinds: readonly Rewind[]
   /** Set for a mirror. */
-  readonly readOnly: string | undefined
+  readonly readOnly?: string
   /** Set without the right DescribeConfigs. All settings then seem to be the defaults. */
-  readonly hidesSettings: true | undefined
+  readonly hidesSettings?: true
   readonly batchBytesMax: number
   /** The age of the oldest record that it takes. */
   readonly ageMsMax: number
@@ -67,28 +67,13 @@ export interface TopicLayout extends Pick<Topic, 'id' | 'name' | 'partitions'> {
 export class MissingInput extends ProcessorError {}
 
 /** Reads a gateway's description of a topic. */
-export function layoutOf({
-  id,
-  originalId = id,
-  name,
-  partitions,
-  rewinds = [],
-  readOnly,
-  hidesSettings,
-  settings,
-}: Topic &
-  Partial<
-    Pick<TopicLayout, 'originalId' | 'rewinds' | 'readOnly' | 'hidesSettings'>
-  >): TopicLayout {
+export function layoutOf(topic: Topic): TopicLayout {
+  const { id, settings } = topic
   const has = (setting: string, word = /true/i): boolean => word.test(settings[setting] ?? '')
   return {
-    id,
-    originalId,
-    name,
-    partitions,
-    rewinds,
-    readOnly,
-    hidesSettings,
+    originalId: id,
+    rewinds: [],
+    ...topic,
     batchBytesMax: Number(settings['max.message.bytes'] ?? BATCH_BYTES_DEFAULT),
     ageMsMax: has('message.timestamp.type', /append/i)
       ? Infinity
@@ -201,7 +186,7 @@ export class Layout {
   /** Names a topic that hides its settings, or one of its own that can lose state. */
   get warning(): string | undefined {
     for (const { name, hidesSettings, keepsKeys, isTiered } of this.#topics.values()) {
-      if (hidesSettings) return `Losses can go unnoticed without DescribeConfigs on '${name}'.`
+      if (hidesSettings) return `It can miss a loss without DescribeConfigs on '${name}'.`
       if (!name.startsWith(this.name + SUFFIX)) continue
       if (!keepsKeys)
         return `Retention would delete state in '${name}': set cleanup.policy=compact.`

@@ -50,14 +50,14 @@ export function warningsOf(
   )
   if (countsOf(tasks).ahead > countsOf(before).ahead)
     warnings.push(
-      "Timestamps are too far ahead to move the time: correct their clock, or raise 'aheadMsMax'.",
+      "Timestamps are too far ahead to move the time: correct them, or raise 'aheadMsMax'.",
     )
   for (const label of scatteredIn(tasks))
     if (!scatteredIn(before).includes(label))
       warnings.push(
         `A key of ${label} can lie in two partitions, and its older row can then win. The topic ` +
-          'has gained partitions, or has mixed or custom partitioners. Unless each key stays in ' +
-          'one partition, write the current rows to a new topic, and read that.',
+          'has gained partitions, or has mixed or custom partitioners. If a key has moved, write ' +
+          'the rows to a new topic, and read that.',
       )
   for (const [label, step] of Object.entries(stepStatusOf(tasks))) {
     const hasGrown = (name: 'late' | 'matched' | 'unmatched'): boolean =>

@@ -120,8 +120,7 @@ export function warningsAtStart(
   if (derived.length > 0 && stored?.serial !== (former?.serial ?? 0))
     warnings.push(
       `The rows in ${derived.map(({ label }) => label).join(', ')} stay as earlier programs have ` +
-        'grouped, filtered or mapped them, until each changes. If this one does that ' +
-        'differently, give the step a new name.',
+        'made them, until each changes. If this one differs, give the step a new name.',
     )
   for (const { label, topic, inputs } of stepsOf(program, 'sink')) {
     const had = graph.flatMap((one) => (one.label === label ? feedersIn(graph, one.inputs) : []))
