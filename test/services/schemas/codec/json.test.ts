@@ -84,6 +84,28 @@ describe('the JSON Schema codec', () => {
     expect(fault(schema, json)).toBe(message)
   })
 
+  const has = (name: string, schema: unknown = true) => ({ properties: { [name]: schema } })
+  const [card, sealed] = [has('kind', { const: 'card' }), { unevaluatedProperties: false }]
+  const extended = { if: card, then: has('pan'), patternProperties: { '^x-': { type: 'string' } } }
+  const one = { contains: { const: 1 } }
+  test.each<[object, unknown, string]>([
+    [extended, { kind: 'cash', 'x-a': '' }, ''],
+    [extended, { kind: 'cash', 'x-a': 1 }, 'field x-a must be string'],
+    [{ ...extended, ...has('kind'), ...sealed }, { kind: 'cash', 'x-a': '' }, ''],
+    [{ ...has('a'), dependentSchemas: { b: has('c') }, ...sealed }, { a: 1 }, ''],
+    [{ if: card, ...sealed }, { kind: 'cash' }, 'field kind is not in the schema'],
+    [{ anyOf: [card, {}], ...sealed }, { valueOf: 1 }, 'field valueOf is not in the schema'],
+    [{ anyOf: [{ items: { type: 'null' } }, {}], unevaluatedItems: false }, [null, null], ''],
+    [{ if: { prefixItems: [true] }, unevaluatedItems: false }, [1], ''],
+    [{ items: one }, [[1], []], 'must not have fewer than 1 items'],
+    [{ prefixItems: [{}], ...one }, [], 'must not have fewer than 1 items'],
+    [{ prefixItems: [true, true, {}], uniqueItems: true }, [1, 1], 'must not have duplicate items'],
+    [{ allOf: [one], unevaluatedItems: false }, [1, 2], 'is not supported'],
+  ])('applies every keyword of %j to %j', (schema, json, message) => {
+    const found = fault({ $schema: DRAFT_2020, ...schema }, json)
+    expect(message === '' ? found : found.slice(-message.length)).toBe(message)
+  })
+
   test('decodes to a shape, with exact integers and across references', () => {
     const properties = {
       id: { type: 'integer' },

@@ -2,7 +2,7 @@
 // `unevaluatedItems` spare them. Such a keyword gets stricter when a subschema beside it loses a
 // member, although the keyword itself stays the same.
 import { isObject } from '../json-text.ts'
-import type { JsonNode, JsonObject } from './types.ts'
+import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
 
 /** The keyword of a walk, and its access to the schemas. */
 export interface Walk {
@@ -66,4 +66,14 @@ export function lostMember(reader: JsonObject, writer: JsonObject, walk: Walk): 
     return rest.find((member) => !branches.some((branch) => branch.has(member))) ?? rest[0]
   }
   return undefined
+}
+
+/** Whether some `unevaluatedItems` has to spare the items that a `contains` has found. */
+export function sparesContained({ subschemas, targets }: JsonSchema): boolean {
+  const nodes = new Set(subschemas.filter((node) => (node['unevaluatedItems'] ?? true) !== true))
+  for (const node of nodes) {
+    const inner = [targets.get(node), node['allOf'], ...branchesOf(node)].flat()
+    for (const part of inner.filter(isObject)) nodes.add(part)
+  }
+  return [...nodes].some((node) => 'contains' in node)
 }

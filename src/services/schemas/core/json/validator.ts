@@ -7,7 +7,7 @@
 //
 // The translation for reads is lenient. It has no pattern, and no keyword under which a subschema
 // that accepts more could make the whole accept less.
-import { Ajv2020, _, type ErrorObject, type KeywordDefinition } from 'ajv/dist/2020.js'
+import { Ajv2020, Name, _, type ErrorObject, type KeywordDefinition } from 'ajv/dist/2020.js'
 import { FormatError } from '../../../../base/errors.ts'
 import { compileSearch } from '../../../../base/regex/search.ts'
 import { spend } from '../codec/budget.ts'
@@ -16,6 +16,7 @@ import { Digits, hasLongNumber, isObject, parseExact, rounded } from '../codec/e
 import { stringify, type Twins } from '../codec/exact-json.ts'
 import { compareExact, exactOf, isMultiple, type Exact } from '../codec/numbers.ts'
 import { SchemaError } from '../limits.ts'
+import { sparesContained } from './evaluated.ts'
 import { mayBeText } from './scalars.ts'
 import type { JsonNode, JsonObject, JsonSchema } from './types.ts'
 
@@ -114,11 +115,25 @@ const KEYWORDS: KeywordDefinition[] = [
   {
     keyword: 'work',
     before: '$ref',
-    code({ gen, data, schema }) {
+    code({ gen, data, schema, it }) {
       const { steps, scans } = schema as { steps: number; scans: number }
+      // Ajv would declare its lists of evaluated members in a branch that may not run.
+      if (it.opts.unevaluated === true) {
+        it.props = gen.var('props', _`Object.create(null)`)
+        it.items = gen.var('items', 0)
+      }
       // Ajv copies its list of errors after each failed reference.
       gen.code(_`${gen.scopeValue('func', { ref: spend })}(${steps} + (errors >> 3))`)
       if (scans > 0) gen.code(_`${gen.scopeValue('func', { ref: spendOnScan })}(${data}, ${scans})`)
+    },
+  },
+  {
+    // Ajv notes all items as `true`, and then compares that with the length.
+    keyword: 'countItems',
+    type: 'array',
+    before: 'unevaluatedItems',
+    code({ gen, it: { items } }) {
+      if (items instanceof Name) gen.if(_`${items} === true`, () => gen.assign(items, _`Infinity`))
     },
   },
   ...['oneOfValues', 'onlyValue'].map((keyword): KeywordDefinition => ({
@@ -175,6 +190,8 @@ class Patterns {
 type Keywords = Record<string, unknown>
 
 class Translator {
+  /** Whether Ajv must note the members that each subschema has evaluated. */
+  readonly tracks: boolean
   readonly #schema: JsonSchema
   /** The targets of references, with their numbers. */
   readonly #targets = new Map<JsonNode, number>()
@@ -183,9 +200,15 @@ class Translator {
   constructor(schema: JsonSchema, isStrict: boolean) {
     this.#isStrict = isStrict
     this.#schema = schema
+    const needs = (node: JsonObject) =>
+      'unevaluatedProperties' in node || 'unevaluatedItems' in node
+    this.tracks = isStrict && schema.subschemas.some(needs)
   }
 
   translate(): JsonObject {
+    // Ajv takes `contains` to evaluate every item.
+    if (this.tracks && sparesContained(this.#schema))
+      throw new SchemaError('unevaluatedItems beside contains is not supported')
     const root = this.#reference(this.#schema.root)
     const $defs: Record<number, unknown> = {}
     for (const [node, number] of this.#targets) $defs[number] = this.#node(node)
@@ -221,6 +244,11 @@ class Translator {
     return { ...out, work: { steps, scans: scans ? size(out['patternProperties']) : 0 } }
   }
 
+  /** Unlike `true`, Ajv compiles this schema. */
+  get #anything(): Keywords {
+    return this.#node({}) as Keywords
+  }
+
   #keywords(node: JsonObject): Keywords {
     const out: Keywords = {}
     for (const [keyword, value] of Object.entries(node)) {
@@ -232,14 +260,22 @@ class Translator {
         out[keyword] = Object.fromEntries(entries)
       }
     }
-    // Without a `then`, Ajv forgets the members that `if` has evaluated.
-    const tests = isObject(out['if']) ? Object.keys(out['if']) : []
-    if (tests.some((keyword) => /[pP]roperties$/.test(keyword))) out['then'] ??= this.#node({})
+    // Ajv counts the members of an `if` that has failed, and none without a `then` to check.
+    if (this.tracks && 'if' in out) {
+      out['if'] = { anyOf: [out['if']], ...this.#anything }
+      if ((out['then'] ?? true) === true) out['then'] = this.#anything
+    }
+    if ('unevaluatedItems' in out) out['countItems'] = true
     if (this.#schema.draft < 2020) delete out['prefixItems']
     if (Array.isArray(out['items'])) {
       out['prefixItems'] = out['items']
       out['items'] = this.#node(node['additionalItems'])
     }
+    // Ajv skips the keywords after a tuple unless it has checked one of its items.
+    const tuple = out['prefixItems'] as unknown[] | undefined
+    if (tuple?.[0] === true) tuple[0] = this.#anything
+    // Ajv's result of `contains` for an empty array is that of the array before.
+    if ('contains' in out && out['minContains'] !== 0) out['minItems'] ||= 1
     const exact = this.#schema.twins.get(node) ?? node
     if (node['enum'] !== undefined) out['oneOfValues'] = exact['enum']
     if (node['const'] !== undefined) out['onlyValue'] = [exact['const']]
@@ -312,7 +348,9 @@ export function compileValidator(schema: JsonSchema, isStrict: boolean): Validat
     code: { optimize: false, regExp: Object.assign(search, { code: 'search' }) },
   })
   try {
-    const isValid = ajv.compile(new Translator(schema, isStrict).translate())
+    const translator = new Translator(schema, isStrict)
+    ajv.opts.unevaluated = translator.tracks
+    const isValid = ajv.compile(translator.translate())
     const parse = (text: string): unknown => {
       const root = parseExact(text)
       current = hasLongNumber(text) ? { root, twins: new Map() } : null
