@@ -40,6 +40,9 @@ const object = (properties: object, more = {}) => ({ type: 'object', properties,
 const [text, closed] = [{ type: 'string' }, { additionalProperties: false }]
 const patterned = (properties: object) =>
   object(properties, { ...closed, patternProperties: { '^x': text } })
+const matching = (patternProperties: object, more = {}) => ({ patternProperties, ...more })
+const [X, whole] = [{ '^x_': text }, { type: 'integer' }]
+const edition = (body: string, option = '') => `edition = "2023"; ${option} message M { ${body} }`
 const sealed = (base: object) => ({
   $schema: 'https://json-schema.org/draft/2020-12/schema',
   allOf: [base],
@@ -104,6 +107,13 @@ describe('a new schema reads old data, or the reason names the field', () => {
     ['JSON', patterned({}), patterned({ x1: text, a: text }), ''],
     ['JSON', patterned({}), patterned({ x1: { maxLength: 1 } }), "field 'x1' has no maxLength"],
     ['JSON', object({ x1: {} }, closed), patterned({ x1: {} }), "field 'x1' can be null"],
+    ['JSON', matching(X, closed), matching({ ...X, _id$: whole }, closed), "'_id$' can be string"],
+    ['JSON', matching(X), matching({ ...X, '^xy?_n': whole }), 'can be string'],
+    ['JSON', matching(X), matching({ ...X, '^y_|n': whole }), 'can be string'],
+    ['JSON', matching(X, closed), matching({ ...X, '^xy_.+': whole }, closed), ''],
+    ['JSON', matching(X), matching(X, { properties: { x_n: whole } }), "field 'x_n' can be string"],
+    ['JSON', matching(X), matching(X, { properties: { n: whole } }), ''],
+    ['JSON', { required: ['a'], type: 'object' }, A, "field 'a' can be null"],
     ['JSON', { items: [text] }, { items: text }, "field '[]'"],
     ['PROTOBUF', proto('int32 a = 1;'), proto('uint64 b = 1; string c = 2;'), ''],
     [
@@ -124,6 +134,36 @@ describe('a new schema reads old data, or the reason names the field', () => {
       'shares a oneof',
     ],
     ['PROTOBUF', proto('', 2), proto('required bool a = 1;', 2), "field 'M.a' can be missing"],
+    [
+      'PROTOBUF',
+      edition('M a = 1;'),
+      edition('M a = 1;', 'option features.message_encoding = DELIMITED;'),
+      "field 'M.a' is M in old, but delimited M in new",
+    ],
+    [
+      'PROTOBUF',
+      proto('optional group A = 1 {}', 2),
+      edition('message A {} A a = 1 [features.message_encoding = DELIMITED];'),
+      '',
+    ],
+    [
+      'PROTOBUF',
+      edition('map<string, M> a = 1; bool b = 2;'),
+      edition('map<string, M> a = 1; bool b = 2;', 'option features.message_encoding = DELIMITED;'),
+      '',
+    ],
+    [
+      'PROTOBUF',
+      edition(''),
+      edition('bool a = 1 [features.field_presence = LEGACY_REQUIRED];'),
+      "field 'M.a' can be missing",
+    ],
+    [
+      'PROTOBUF',
+      proto('required bool a = 1;', 2),
+      edition('bool a = 1 [features = { field_presence: LEGACY_REQUIRED }];'),
+      '',
+    ],
   ])('%s %j to %j', (type, old, next, reason) => {
     if (reason === '') expect(reasons(type, old, next)).toBe('')
     else expect(reasons(type, old, next)).toContain(reason)

@@ -91,6 +91,10 @@ function boundOf(node: JsonObject, side: 'Minimum' | 'Maximum'): [number, number
     : [bound, Number(flag === true)]
 }
 
+/** Returns the text with which every match of a pattern starts, as far as that is obvious. */
+const startOf = (pattern: string): string =>
+  pattern.includes('|') ? '' : (/^\^([\w:/@-]*)(?![?*{])/.exec(pattern)?.[1] ?? '')
+
 class Comparison {
   readonly findings = new Findings()
   readonly #targets: (node: JsonObject) => JsonNode | undefined
@@ -339,8 +343,12 @@ class Comparison {
     const others = writers.map(additionalOf)
     const isOpen = others.every((node) => node === true)
     const skipsUndeclared = isOpen && !this.#isStrict
+    const isDeclared = (name: string): boolean =>
+      written.has(name) ||
+      required.has(name) ||
+      writers.some((node) => this.#patternsOf(node, name).length > 0)
     for (const name of new Set([...read.keys(), ...written.keys()])) {
-      if (!written.has(name) && skipsUndeclared) continue
+      if (skipsUndeclared && !isDeclared(name)) continue
       const nodes = writers.flatMap((node) => this.#propertyOf(node, name))
       for (const node of this.#propertyOf(reader, name))
         this.#compare(node, nodes, pathTo(path, name))
@@ -348,18 +356,29 @@ class Comparison {
     for (const [pattern, node] of writtenPatterns) {
       this.#compare(patterns.get(pattern) ?? additionalOf(reader), [node], pathTo(path, pattern))
     }
+    const starts = Array.from(writtenPatterns, ([at, node]) => [startOf(at), node] as const)
     for (const [pattern, node] of patterns) {
-      if (!writtenPatterns.has(pattern) && !skipsUndeclared)
-        this.#compare(node, others, pathTo(path, pattern))
+      if (writtenPatterns.has(pattern)) continue
+      const [at, start] = [pathTo(path, pattern), startOf(pattern)]
+      if (!skipsUndeclared) this.#compare(node, others, at)
+      this.findings.spend(starts.length)
+      // A name can match two patterns, and then has to fit both.
+      for (const [other, own] of starts)
+        if (start.startsWith(other) || other.startsWith(start)) this.#compare(node, [own], at)
     }
     this.#compare(additionalOf(reader), others, pathTo(path, '*'))
   }
 
-  /** Returns the subschemas of `node` that apply to a property. */
-  #propertyOf(node: JsonObject, name: string): JsonNode[] {
+  /** Returns the subschemas of those patterns of `node` that match a name. */
+  #patternsOf(node: JsonObject, name: string): JsonNode[] {
     const patterns = Object.entries(membersOf(node, 'patternProperties'))
     this.findings.spend((1 + patterns.length) / 8)
-    const found = patterns.flatMap(([pattern, own]) => (this.#matches(pattern, name) ? [own] : []))
+    return patterns.flatMap(([pattern, own]) => (this.#matches(pattern, name) ? [own] : []))
+  }
+
+  /** Returns the subschemas of `node` that apply to a property. */
+  #propertyOf(node: JsonObject, name: string): JsonNode[] {
+    const found = this.#patternsOf(node, name)
     const declared = membersOf(node, 'properties')
     if (Object.hasOwn(declared, name)) found.push(declared[name] as JsonNode)
     return found.length > 0 ? found : [additionalOf(node)]

@@ -17,8 +17,8 @@ import { camelCase } from './literals.ts'
 import { meaningOf } from './meanings.ts'
 import { SCALARS, WireType, defaultOf, enumWire, lengthOf, writeBytes } from './scalars.ts'
 import type { ProtoWire } from './scalars.ts'
-import { groupsOf } from './types.ts'
-import type { Declared, ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope } from './types.ts'
+import { featureOf, groupsOf, optionOf, withFeatures } from './types.ts'
+import type { ProtoField, ProtoFile, ProtoMessage, ProtoSchema, Scope } from './types.ts'
 
 const NONE: readonly Value[] = []
 const NO_ENTRIES: ReadonlyMap<Value, Value> = new Map()
@@ -202,21 +202,6 @@ function writeField(out: Writer, { number, wire, form, isPacked }: Slot, value: 
   writeBytes(out, to.bytes())
 }
 
-/** Returns an option's value. An edition's feature may be written in two ways. */
-function optionOf({ options }: Pick<Declared, 'options'>, name: string): string | undefined {
-  const [outer, inner] = name.split('.')
-  for (const option of options) {
-    if (typeof option.value === 'string' && option.name === name) return option.value
-    if (typeof option.value === 'string' || option.name !== outer) continue
-    const found = optionOf({ options: [...option.value] }, inner ?? '')
-    if (found !== undefined) return found
-  }
-  return undefined
-}
-
-const featureOf = (name: string, of: Declared, file: ProtoFile): string | undefined =>
-  optionOf(of, `features.${name}`) ?? optionOf(file, `features.${name}`)
-
 function secondsAndNanos(value: bigint): [bigint, number] {
   const nanos = ((value % SECOND) + SECOND) % SECOND
   return [(value - nanos) / SECOND, Number(nanos)]
@@ -354,12 +339,11 @@ class Compiler {
       const target = this.#schema.types.get(field.typeName)
       const entry =
         target?.kind === 'message' && target.isMapEntry && label === 'repeated' ? target : null
-      const isDelimited = featureOf('message_encoding', field, file) === 'DELIMITED'
-      const isGroup = field.type === 'group' || (isDelimited && !entry && !declared.isMapEntry)
-      const wire = this.#wire(field, isGroup)
+      const actual = withFeatures(field, { schema: this.#schema, file, message: declared })
+      const wire = this.#wire(field, actual.type === 'group')
       const form = entry ? 'map' : label === 'repeated' ? 'list' : 'single'
       const presence = featureOf('field_presence', field, file)
-      const isRequired = label === 'required' || presence === 'LEGACY_REQUIRED'
+      const isRequired = actual.label === 'required'
       const isImplicit = declared.isMapEntry || presence === 'IMPLICIT' || file.syntax === 'proto3'
       const rivals = oneofs[field.oneof ?? -1] ?? null
       rivals?.push(index)

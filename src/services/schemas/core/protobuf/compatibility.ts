@@ -2,7 +2,8 @@
 // number, and may change their type only within a group that shares its encoding. Imported messages
 // are compared too, because a new version may refer to newer ones.
 import { Findings, Pairs, pathTo, type Sides } from '../findings.ts'
-import type { ProtoField, ProtoMessage, ProtoSchema } from './types.ts'
+import { withFeatures } from './types.ts'
+import type { ProtoField, ProtoFile, ProtoMessage, ProtoSchema } from './types.ts'
 
 const GROUPS = [
   ['int32', 'uint32', 'int64', 'uint64', 'bool', 'enum'],
@@ -13,7 +14,14 @@ const GROUPS = [
 ]
 
 const describe = ({ label, type, typeName }: ProtoField): string =>
-  `${label === 'optional' ? '' : `${label} `}${typeName || type}`
+  (label === 'optional' ? '' : `${label} `) +
+  (type === 'group' ? 'delimited ' : '') +
+  (typeName || type)
+
+function fieldsOf(schema: ProtoSchema, message: ProtoMessage): ProtoField[] {
+  const file = schema.files.get(message.fullName) as ProtoFile
+  return message.fields.map((field) => withFeatures(field, { schema, file, message }))
+}
 
 /** Returns the reasons why `reader` cannot read `writer`. Throws SchemaError beyond the budget. */
 export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides: Sides): string[] {
@@ -49,12 +57,12 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
   for (const [to, from] of work) {
     if (!seen.add(to, from)) continue
     findings.spend(1 + to.fields.length + from.fields.length)
-    const before = new Map(from.fields.map((field) => [field.number, field]))
+    const before = new Map(fieldsOf(writer, from).map((field) => [field.number, field]))
     /** The first member of each of the reader's oneofs that the writer has. */
     const members = new Map<number, ProtoField>()
     /** The names of the writer's oneofs that the reader has, under whatever name. */
     const kept = new Set(to.oneofs.map(({ name }) => name))
-    for (const read of to.fields) {
+    for (const read of fieldsOf(reader, to)) {
       const path = pathTo(to.fullName, read.name)
       const written = before.get(read.number)
       before.delete(read.number)

@@ -137,3 +137,35 @@ export function groupsOf(scope: Scope & { fields?: ProtoField[] }): Map<ProtoFie
     }),
   )
 }
+
+/** Returns an option's value. An edition's feature may be written in two ways. */
+export function optionOf({ options }: Pick<Declared, 'options'>, name: string): string | undefined {
+  const [outer, inner] = name.split('.')
+  for (const option of options) {
+    if (typeof option.value === 'string' && option.name === name) return option.value
+    if (typeof option.value === 'string' || option.name !== outer) continue
+    const found = optionOf({ options: [...option.value] }, inner ?? '')
+    if (found !== undefined) return found
+  }
+  return undefined
+}
+
+/** Returns an edition's feature for a declaration, or else that of its file. */
+export const featureOf = (name: string, of: Declared, file: ProtoFile): string | undefined =>
+  optionOf(of, `features.${name}`) ?? optionOf(file, `features.${name}`)
+
+/** Returns a field of `message` with the type and label that its features mean in proto2. */
+export function withFeatures(
+  field: ProtoField,
+  { schema, file, message }: { schema: ProtoSchema; file: ProtoFile; message: ProtoMessage },
+): ProtoField {
+  const target = schema.types.get(field.typeName)
+  const isPlain = target?.kind === 'message' && !target.isMapEntry && !message.isMapEntry
+  const isGroup = isPlain && featureOf('message_encoding', field, file) === 'DELIMITED'
+  const isRequired = featureOf('field_presence', field, file) === 'LEGACY_REQUIRED'
+  return {
+    ...field,
+    type: isGroup ? 'group' : field.type,
+    label: isRequired ? 'required' : field.label,
+  }
+}
