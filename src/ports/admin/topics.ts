@@ -167,9 +167,9 @@ export interface Growth {
 /** All settings of a topic, by name. */
 export interface SettingList {
   readonly settings: readonly TopicSetting[]
-  /** Why the answering broker cannot archive the topic at present, or null. */
+  /** Why a leader cannot archive the topic at present, or null. */
   readonly archivingError: string | null
-  /** The Iceberg table's rebuild or its need for one, if the answering broker knows of it. */
+  /** The Iceberg table's rebuild, its need for one or what it lacks, or null. */
   readonly icebergStatus?: string | null
 }
 

@@ -200,3 +200,24 @@ test('the traffic is the sum of all brokers, and covers at most an hour', () =>
     const own = await traffic(`broker=2&sinceMs=${timesMs.at(-3)}`)
     expect(own.produceRequests).toEqual([2 / 5, 0])
   }))
+
+test('every broker tells the state of an Iceberg table, or that it is unknown', () =>
+  HttpFixture.run(async (stage, cluster) => {
+    const configs = { 'iceberg.enable': 'true', 'iceberg.commit.interval.ms': '1000' }
+    const topic = await cluster.client.createTopic('clicks', { replicas: [[1]], configs })
+    const stateAt = (id: number) =>
+      get<types.SettingList>(stage.builtIn(id), `${TOPICS}/clicks/settings`)
+    await cluster.client.produce(topic, ['\0bad'])
+    await cluster.sleep(5000)
+    for (const id of [1, 2]) expect((await stateAt(id)).icebergStatus).toMatch(/^it lacks 1 record/)
+    const store = stage.store()
+    for (const key of cluster.bucket.keys('').filter((one) => one.endsWith('/iceberg/head')))
+      await store.put(key, Uint8Array.of(1))
+    await cluster.client.produce(topic, ['a'])
+    await cluster.sleep(5000)
+    expect((await stateAt(2)).archivingError).toMatch(/^Cannot update the Iceberg table/)
+    cluster.machine(1).kill()
+    expect((await stateAt(2)).icebergStatus).toMatch(/^its state is unknown. .*roker 1/)
+    await cluster.sleep(30_000)
+    expect((await stateAt(2)).icebergStatus).toBe('it waits for a leader of partition 0')
+  }))

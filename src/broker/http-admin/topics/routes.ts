@@ -9,7 +9,15 @@ import { Operation, ResourceType } from '../../../security/acl/acl.ts'
 import { demand } from '../../admin/actor.ts'
 import { unknownTopic } from '../../cluster-log/partition-lookup.ts'
 import type { DescribedSetting } from '../../metadata/config-view.ts'
-import { succeeded, type AdminCall, type Area } from '../call.ts'
+import {
+  succeeded,
+  task,
+  type AdminCall,
+  type Area,
+  type Reach,
+  type Scope,
+  type Task,
+} from '../call.ts'
 import { refuseNewLock } from './locks.ts'
 import { listPartitions, PAGE } from './partitions.ts'
 import { listTopics, measure, summaryOf, USAGE } from './summaries.ts'
@@ -72,9 +80,36 @@ function settingOf(
   }
 }
 
+type Troubles = Required<Omit<types.SettingList, 'settings'>>
+
+/** The troubles of a topic that one broker knows. */
+const TROUBLES: Task<string, Troubles> = task('topics.troubles', ({ admin }, resourceName) => {
+  const resource = { resourceType: ConfigType.TOPIC, resourceName }
+  const { configs = [] } = admin.settings.describe(resource, ['tier.error', 'iceberg.status'])
+  const valueOf = (name: string) => configs.find((row) => row.name === name)?.value ?? null
+  return { archivingError: valueOf('tier.error'), icebergStatus: valueOf('iceberg.status') }
+})
+
+/** Each leader archives its partitions, and that of the first one writes the Iceberg table. */
+async function troublesOf(call: Scope & Reach, topic: TopicImage): Promise<Troubles> {
+  const writer = topic.partitions.get(0)?.leader ?? -1
+  const leaders = Array.from(topic.partitions.values(), ({ leader }) => leader)
+  const asked = [...new Set([writer, ...leaders])].filter((id) => id >= 0)
+  const { answers, missing } = await call.everywhere(TROUBLES, topic.name, asked)
+  const all = [...asked.map((id) => answers.get(id)), await TROUBLES.run(call, topic.name)]
+  const first = (key: keyof Troubles) => all.find((one) => one?.[key])?.[key] ?? null
+  const hasTable = call.broker.settings.topic(topic.configs).iceberg !== undefined
+  const silent = hasTable ? missing.find(({ broker }) => broker === writer) : undefined
+  const unknown = silent ? `its state is unknown. ${silent.reason}` : null
+  return {
+    archivingError: first('archivingError'),
+    icebergStatus: first('icebergStatus') ?? unknown,
+  }
+}
+
 /** The routes of topics. A service answers for their cost. */
 export const TOPICS: Area<Omit<types.TopicRoutes, 'GET /v1/admin/topics/{topic}/cost'>> = {
-  tasks: [USAGE, PAGE],
+  tasks: [USAGE, PAGE, TROUBLES],
   routes: {
     'GET /v1/admin/topics': (call) => listTopics(call, call.query),
 
@@ -104,15 +139,14 @@ export const TOPICS: Area<Omit<types.TopicRoutes, 'GET /v1/admin/topics/{topic}/
     },
 
     'GET /v1/admin/topics/{topic}/settings': async (call) => {
-      const { name } = await topicOf(call, Operation.DESCRIBE_CONFIGS)
-      const resource = { resourceType: ConfigType.TOPIC, resourceName: name }
+      const topic = await topicOf(call, Operation.DESCRIBE_CONFIGS)
+      const resource = { resourceType: ConfigType.TOPIC, resourceName: topic.name }
       const { configs = [] } = succeeded(call.admin.settings.describe(resource))
       const described = new Map(configs.map((row) => [row.name, row]))
       const inherited = call.broker.settings.describeTopic(NO_CONFIGS)
       return {
         settings: inherited.map((row) => settingOf(row, described.get(row.setting.name))),
-        archivingError: described.get('tier.error')?.value ?? null,
-        icebergStatus: described.get('iceberg.status')?.value ?? null,
+        ...(await troublesOf(call, topic)),
       }
     },
 
