@@ -5,12 +5,14 @@ const formats = testedIn('services/schemas/registry/formats')
 const registry = testedIn('services/schemas/registry/registry')
 const exact = testedIn('services/schemas/codec/exact')
 const statement = testedIn('services/iceberg/sql/statement')
+const json = testedIn('services/schemas/codec/json')
+const cluster = testedIn('services/schemas/registry/cluster')
 const CORE = 'services/schemas/core'
 const SQL = 'services/iceberg/commands/sql'
 
 /** The mutants by name. */
 export const SCHEMA_MUTANTS: Readonly<Record<string, TestedMutant>> = {
-  'registry-topic-expires': testedIn('services/schemas/registry/cluster')(
+  'registry-topic-expires': cluster(
     "another registry's topic stays its own",
     'cluster/decide/internal-topics',
     '!isCompacted && isRegistryTopic(image.topicByName(name))',
@@ -54,6 +56,51 @@ export const SCHEMA_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     `${CORE}/json/compatibility`,
     'this.#matches(pattern, name)',
     'true',
+  ),
+  'patterns-never-overlap': formats(
+    '%s %j to %j',
+    `${CORE}/json/compatibility`,
+    'start.startsWith(other) || other.startsWith(start)',
+  ),
+  'features-are-not-compared': formats(
+    '%s %j to %j',
+    `${CORE}/protobuf/compatibility`,
+    'withFeatures(field, { schema, file, message })',
+    'field',
+  ),
+  'failed-condition-evaluates': json(
+    'applies every keyword',
+    `${CORE}/json/validator`,
+    "this.tracks && 'if' in out",
+  ),
+  'deleted-ids-return': cluster(
+    'the ids of a deleted registry',
+    'services/schemas/broker/service',
+    'count(SPENT_IDS_PROPERTY)',
+    '0',
+  ),
+  'spent-ids-are-forgotten': cluster(
+    'the ids of a deleted registry',
+    'cluster/decide/internal-topics',
+    'spent + restores + SPENT_MILLIONS',
+    'SPENT_MILLIONS',
+  ),
+  'departures-count-once': registry(
+    'a version counts how often',
+    `${CORE}/registry/changes`,
+    'count: count + 1',
+    'count: 1',
+  ),
+  'former-compaction-is-forgotten': testedIn('services/iceberg/restore')(
+    'A rollback sets aside all rows',
+    'services/iceberg/core/rollback',
+    'COMPACTED in writer.tables.topics.metadata.properties',
+  ),
+  'writer-is-not-asked': testedIn('edge/admin/topics')(
+    'every broker tells the state',
+    'broker/http-admin/topics/routes',
+    'topic.name, asked)',
+    'topic.name, [])',
   ),
   'drafts-are-alike': formats(
     'each side follows its own draft',

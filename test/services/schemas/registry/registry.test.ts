@@ -60,6 +60,17 @@ test('a deletion is soft first, and references hold it back', async () => {
   expect(await codes(hard, 'GET /schemas/ids/2', `${base}?permanent=true`)).toEqual([0, 40403, 0])
 })
 
+test('a version counts how often its schema has left the subject', async () => {
+  const api = openRegistry()
+  await api('POST /subjects/holder/versions', avro())
+  for (const departures of [undefined, 1, 2]) {
+    await api(REGISTER, avro())
+    const latest: object = await api('GET /subjects/s/versions/latest?departures=true')
+    expect({ departures: undefined, ...latest }).toMatchObject({ id: 1, version: 1, departures })
+    for (const query of ['', '?permanent=true']) await api(`DELETE /subjects/s${query}`)
+  }
+})
+
 test('no prefix of the log, compacted or not, frees an id', async () => {
   const log: Encoded[] = []
   const api = openRegistry(log)
