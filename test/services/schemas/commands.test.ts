@@ -98,3 +98,15 @@ it('imports all pages, and names what only the target has', { timeout: 120_000 }
   await out('compatibility q --set none', target)
   expect((await run(line, target)).err).toMatch(/version 2 of p.*config of q/s)
 })
+
+it('warns of an import after the deletion of a registry', { timeout: 120_000 }, async () => {
+  const own = await startBroker({ memory: true })
+  onTestFinished(() => own.close())
+  await out(`register old ${file('message Old {}')}`, own)
+  const bootstrap = ['--bootstrap', `127.0.0.1:${own.kafka.port}`]
+  const release = 'alter _schemas --config schema.registry.enable=false'
+  for (const line of ['create old', release, 'delete _schemas'])
+    expect((await runCli(['topic', ...line.split(' '), ...bootstrap])).code).toBe(0)
+  const { code, err } = await run(`import ${urlOf(source)}`, own)
+  expect([code, err]).toEqual([0, expect.stringMatching(/^warning: .*was deleted[^\n]*\n$/)])
+})

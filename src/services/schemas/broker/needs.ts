@@ -1,8 +1,8 @@
-// Names the topics that a permanent deletion concerns. It goes by their settings, and reads no
+// Warns of the changes that concern stored records. It goes by the topics' settings, and reads no
 // record, so a topic may be named although none of its records has the schema.
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
-import { SCHEMAS_TOPIC, hasUserRecords } from '../../../cluster/topic-name.ts'
+import { SCHEMAS_TOPIC, SPENT_IDS_PROPERTY, hasUserRecords } from '../../../cluster/topic-name.ts'
 import { UNCOMMITTED } from '../../../ports/upstream.ts'
 import { contextOf, qualified, topicOf, topicPrefix } from '../ports/contexts.ts'
 import { validates } from '../ports/payloads.ts'
@@ -20,6 +20,16 @@ export async function hasRecords(
     if (start < end) return true
   }
   return false
+}
+
+/** Returns a sentence if an import can reuse the ids of a deleted registry. */
+export function importWarning({ member, ports }: Shared, isChange: boolean): string | undefined {
+  if (member.image().property(SPENT_IDS_PROPERTY) === undefined) return undefined
+  if (isChange) ports.telemetry.log('warn', 'an import can reuse the ids of a deleted registry', {})
+  return (
+    `An earlier ${SCHEMAS_TOPIC} was deleted. Its records get the imported schemas of their ids. ` +
+    'Delete those records, unless this import has the same schemas.'
+  )
 }
 
 /** Returns a sentence on the topics that may need a subject's schemas. `subjects` are all. */

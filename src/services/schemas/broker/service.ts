@@ -33,7 +33,7 @@ import type { RegistryClient, RegistryRequest, Served } from '../ports/schemas.t
 import { namesContext, serveClient } from './access.ts'
 import { CALL_REGISTRY } from './methods.ts'
 import { LogFollower, registryRefusal, unseenSources } from './mirror.ts'
-import { deletionWarning } from './needs.ts'
+import { deletionWarning, importWarning } from './needs.ts'
 
 interface Leading extends StateMachine {
   readonly registry: Registry
@@ -141,6 +141,7 @@ export class SchemaService {
         const all = await this.find<string[]>('GET /subjects', { item: '' }).catch(() => null)
         warning = await deletionWarning(this.#deps, subject, client, all ?? [])
       }
+      if (reply.text === '{"mode":"IMPORT"}') warning = importWarning(this.#deps, reply.isChange)
       return reply
     })
     return { ...served, warning }

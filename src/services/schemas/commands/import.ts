@@ -3,13 +3,14 @@
 import { Command } from 'commander'
 import { isConfidential } from '../../../../edge/upstream/discovery.ts'
 import { OperatingError, UsageError } from '../../../base/errors.ts'
-import { withUrl, withRegistry, type TableFlags } from '../../../cli/http.ts'
+import { withTable, withUrl, type TableFlags } from '../../../cli/http.ts'
 import type { Io } from '../../../cli/io.ts'
 import { printFields } from '../../../cli/output.ts'
 import { readSecret } from '../../../manage/text-files.ts'
 import { StratalogError } from '../../../client/error.ts'
 import { Transport } from '../../../client/transport.ts'
 import { GLOBAL_CONTEXT, contextOf, qualified } from '../ports/contexts.ts'
+import { WARNING_HEADER } from '../ports/schemas.ts'
 import { callsOf, orNull, pathOf } from '../../../manage/client/admin/registry.ts'
 import type { Call, VersionJson } from '../../../manage/client/admin/registry.ts'
 
@@ -171,7 +172,8 @@ export function importCommand(io: Io): Command {
         const reason = error.status === 0 ? 'it is unreachable' : `status ${error.status}`
         throw new OperatingError('refused', `Cannot read the registry ${url}: ${reason}`, error)
       })
-      await withRegistry(flags, io, async (to) => {
+      await withTable('', flags, io, async ({ transport }) => {
+        const to = callsOf(transport, io)
         const before = new Map<string, object>()
         const isInUse = (await to<string[]>('GET /subjects?limit=1')).length > 0
         const start = async (): Promise<void> => {
@@ -180,6 +182,10 @@ export function importCommand(io: Io): Command {
             before.set(path, await to<object>(`GET ${path}?defaultToGlobal=true`))
             await to(`PUT ${path}?force=true`, { mode: 'IMPORT' })
           }
+          const { response, receive } = await transport.open('/mode', { signal: io.stopped })
+          await receive(response.text())
+          const warning = response.headers.get(WARNING_HEADER)
+          if (warning !== null) await io.err.write(`warning: ${warning}\n`)
           await write(to, copy)
         }
         await start().catch(async (error: unknown) => {
