@@ -13,7 +13,7 @@ import type { Version } from '../../iceberg/core/rows/versions.ts'
 import { PayloadError, orRefusal, type Codecs } from '../core/codec/codec.ts'
 import { compileCodecs } from '../core/codec/compile.ts'
 import type { Part, SchemaKey } from '../core/codec/framing.ts'
-import { JsonEncoder, PARTS, decodeErrorOf, decodeRecord } from '../core/codec/records.ts'
+import { JsonEncoder, PARTS, decodeNotesOf, decodeRecord } from '../core/codec/records.ts'
 import { checkOrigin, namedSchema, unknownSchema } from '../core/codec/records.ts'
 import { REFERENCES_MAX, SchemaError } from '../core/limits.ts'
 import { contextOf, qualified, topicOf } from '../ports/contexts.ts'
@@ -198,13 +198,13 @@ export class RegistryClient {
       if (codecs instanceof PayloadError) throw codecs
       return codecs
     })
-    const error = this.hidesHeaders ? decodeErrorOf(decoded) : null
-    if (error === null || this.#warned.has(error) || this.#warned.size >= WARNINGS_MAX)
-      return decoded
-    this.#warned.add(error)
+    if (!this.hidesHeaders || this.#warned.size >= WARNINGS_MAX) return decoded
+    const notes = [...new Set(decodeNotesOf(decoded))].filter((note) => !this.#warned.has(note))
+    if (notes.length === 0) return decoded
+    for (const note of notes) this.#warned.add(note)
     const place = `partition ${from.partition}, offset ${record.offset}`
     return this.#io.err
-      .write(`warning: ${place} is printed undecoded. ${error}\n`)
+      .write(notes.map((note) => `warning: ${place} ${note}\n`).join(''))
       .then(() => decoded)
   }
 

@@ -94,6 +94,16 @@ test('consume --decode warns once of records that it prints undecoded', async ()
   expect(err.match(/warning.*/g)).toEqual([expect.stringMatching(/offset 0.*not registered/)])
 })
 
+test('consume --decode warns once of a value that it leaves out', async () => {
+  await create('wider', {})
+  const schema = 'syntax = "proto3"; message M { int32 a = 1; }'
+  const id = String.fromCharCode(await register(http, 'wider-value', schema, 'PROTOBUF'))
+  await cli(['produce', 'wider', '--partition', '0'], `\0\0\0\0${id}\0\b\x01\x10\x02\n`.repeat(2))
+  const { out, err } = await cli(['consume', 'wider', '--decode', '--until-end'])
+  expect(out).toBe('{"a":1}\n'.repeat(2))
+  expect(err.match(/warning.*/g)).toEqual([expect.stringMatching(/offset 0.*is left out/)])
+})
+
 test('the fields of JSON values are columns, and every record is a row', async () => {
   await create('web.clicks', TIERED)
   await post('web.clicks', [

@@ -57,10 +57,13 @@ export function checkOrigin(key: SchemaKey, foreign: string): void {
   )
 }
 
-/** The reason why `decodeRecord` has left a part as it is, or null. */
-export function decodeErrorOf({ headers }: Payloaded): string | null {
-  const value = headers.findLast(({ key }) => equalBytes(key, ERROR_HEADER))?.value
-  return value ? utf8Of(value) : null
+/** Returns the errors and doubts that `decodeRecord` has added, as predicates. */
+export function decodeNotesOf({ headers }: Payloaded): string[] {
+  // A producer's header of the same name is another array.
+  return headers.flatMap(({ key, value }) => {
+    if (key === ERROR_HEADER && value) return `is printed undecoded. ${utf8Of(value)}`
+    return key === WARNING_HEADER && value ? `may be wrong: ${utf8Of(value)}` : []
+  })
 }
 
 /** Returns a record that keeps its origin in another topic. `foreign` is from `foreignClusters`. */
