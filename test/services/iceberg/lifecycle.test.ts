@@ -91,6 +91,21 @@ test('DeleteRecords and retention remove rows and dead letters, also from the bu
     expect(lake.keys.filter((key) => key.endsWith('.parquet'))).toEqual([])
   }))
 
+test('A writer warns once of the records that were deleted before it read them', () =>
+  SimCluster.run(ALONE, async (cluster) => {
+    const configs = { ...EAGER, 'iceberg.commit.interval.ms': '60000' }
+    const lake = await Lake.create(cluster, { configs })
+    const warnings = () => cluster.logged('records were deleted before they reached')
+    await lake.add(Buffer.from('a'))
+    await lake.deleteRecords(0, 1)
+    await cluster.sleep(70_000)
+    expect(warnings()).toEqual([])
+    await cluster.client.produce(lake.topic, ['b', 'c'])
+    await lake.deleteRecords(0, 3)
+    await cluster.sleep(200_000)
+    expect(warnings()).toHaveLength(1)
+  }))
+
 test('A query keeps its files for the snapshot retention, through merges and deletions', () =>
   SimCluster.run(ALONE, async (cluster) => {
     const configs = { ...EAGER, 'iceberg.snapshot.retention.ms': '40000' }

@@ -31,7 +31,7 @@ import { Converter } from './converter.ts'
 import { requestRollback, type Departure } from './departure.ts'
 import { abortedRows, lostRow } from './loss.ts'
 import { Placement } from './placement.ts'
-import { PASS_BYTES, TopicRecords, type Read } from './records.ts'
+import { PASS_BYTES, TopicRecords, type Positions, type Read } from './records.ts'
 import { Upkeep } from './upkeep.ts'
 
 /** The pause before a stopped rebuild checks whether the cause is gone. */
@@ -87,6 +87,8 @@ export class TableTask {
   #stopped: { readonly id: number; readonly untilMs: number } | null = null
   /** While a rebuild is compared, no file is deleted. */
   #comparison: Comparison | null = null
+  /** By partition, the next offset from which `#warnOfSkip` has seen the table skip. */
+  readonly #skips: number[] = []
 
   constructor(deps: TaskDeps, { id, name }: TopicImage) {
     const { signal } = this.#stop
@@ -409,6 +411,7 @@ export class TableTask {
     const stored = { nextOffsets: nextOffsetsOf(metadata), epochs: epochsOf(metadata) }
     const positions = await records.positions(stored)
     const { nextOffsets, epochs } = positions
+    if (side === 'tables') this.#warnOfSkip(stored, positions)
     const movesBack = stored.nextOffsets.some((next, at) => next > (nextOffsets[at] as number))
     if (movesBack && (await this.#departs(tables, stored.nextOffsets, nextOffsets))) return false
     const arrived = this.#arrivals.limits(nextOffsetsOf(writer.tables.topics.metadata))
@@ -452,6 +455,20 @@ export class TableTask {
       return isComplete && stop === null && !repeats
     }
     return jobs.with(1, pass, this.#stop.signal)
+  }
+
+  /** Without an epoch, the table has read nothing of a partition and starts where the log does. */
+  #warnOfSkip({ nextOffsets, epochs }: Positions, positions: Positions): void {
+    const skipped = nextOffsets.flatMap((from, partition) => {
+      const to = positions.nextOffsets[partition] ?? 0
+      if (to <= from || (epochs[partition] ?? -1) < 0 || this.#skips[partition] === from) return []
+      this.#skips[partition] = from
+      return { partition, from, to }
+    })
+    if (skipped.length === 0) return
+    const { telemetry } = this.#deps.ports
+    const fields = { ...this.#fields, ...skipped[0], partitions: skipped.length }
+    telemetry.log('warn', 'records were deleted before they reached an Iceberg table', fields)
   }
 
   /** Requests a rollback if the tables have rows at the offsets that the log has lost. */
