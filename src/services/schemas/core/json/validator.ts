@@ -271,11 +271,6 @@ class Translator {
       out['prefixItems'] = out['items']
       out['items'] = this.#node(node['additionalItems'])
     }
-    // Ajv skips the keywords after a tuple unless it has checked one of its items.
-    const tuple = out['prefixItems'] as unknown[] | undefined
-    if (tuple?.[0] === true) tuple[0] = this.#anything
-    // Ajv's result of `contains` for an empty array is that of the array before.
-    if ('contains' in out && out['minContains'] !== 0) out['minItems'] ||= 1
     const exact = this.#schema.twins.get(node) ?? node
     if (node['enum'] !== undefined) out['oneOfValues'] = exact['enum']
     if (node['const'] !== undefined) out['onlyValue'] = [exact['const']]
@@ -287,7 +282,14 @@ class Translator {
       const from = node[keyword] === true ? keyword.replace('exclusiveM', 'm') : keyword
       if (typeof node[from] === 'number') out[own] = stringify(exact[from])
     }
-    return this.#isStrict ? out : loosened(out, node)
+    if (!this.#isStrict) return loosened(out, node)
+    // Ajv skips the keywords after a tuple unless it has checked one of its items.
+    const tuple = out['prefixItems'] as unknown[] | undefined
+    if (tuple?.[0] === true) tuple[0] = this.#anything
+    // Ajv's result of `contains` for an empty array is that of the array before.
+    if ('contains' in out && out['minContains'] !== 0)
+      out['minItems'] = Math.max(Number(out['minItems'] ?? 0), 1)
+    return out
   }
 }
 
