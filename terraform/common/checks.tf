@@ -34,6 +34,11 @@ locals {
     !alltrue([for name in ["broker.pem", "ca.crt", "cluster.key", "credentials"] : fileexists("${local.folders[id]}/${name}")])
   ]
   overridden_settings = setintersection(keys(var.cluster.settings), local.managed_settings)
+  overwritten_files = setintersection(keys(var.cluster.files), flatten([
+    [for folder in local.folders : tolist(fileset(folder, "*"))],
+    "update.password",
+    var.cluster.tls_secret_id == null ? [] : ["public.pem", "public-ca.crt"],
+  ]))
   secret_settings = distinct([
     for name in flatten([for settings in local.chosen_settings : keys(settings)]) : name
     if can(regex("\\.(password|secret|key|jaas\\.config)$", name))
@@ -74,6 +79,11 @@ resource "terraform_data" "checks" {
     precondition {
       condition     = length(local.overridden_settings) == 0
       error_message = "The module sets ${join(", ", local.overridden_settings)}. Remove that from settings."
+    }
+
+    precondition {
+      condition     = length(local.overwritten_files) == 0
+      error_message = "A broker's folder or the module has its own ${join(", ", local.overwritten_files)}, which replaces the entry of files. Rename the entry, or remove one of the two."
     }
 
     precondition {

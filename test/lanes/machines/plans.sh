@@ -24,6 +24,7 @@ bad_input() {
   refused 'no complete folder for broker-4.lane.internal\.' -var broker_count=4
   refused 'secure init --dir none --broker broker-1' -var secure_dir=none
   refused 'module sets node.id.*stored in the state' -var 'settings={"node.id"=1,"ssl.key.password"="x"}'
+  refused 'its own client-ca.crt, update.password,' -var 'files={"client-ca.crt"="x","update.password"="x","a.txt"="x"}'
   echo damaged >"damaged-$release"
   refused 'does not match the SHA256SUMS' -var "release=damaged-$release"
 }
