@@ -16,6 +16,8 @@ export interface ConnectOptions {
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>
   /** False lets records overtake earlier ones that are still in the intake. Defaults to true. */
   readonly ordered?: boolean
+  /** Called before a read returns a topic that no broker has confirmed. It may be a deleted one. */
+  readonly onUnconfirmed?: (path: string) => void
 }
 
 /** A request. */
@@ -93,7 +95,7 @@ export class Transport {
           0,
           {
             type: 'urn:stratalog:problem:unreachable',
-            detail: 'The gateway does not answer, or its answer broke off: see the cause.',
+            detail: 'The gateway does not answer in full: see the cause.',
           },
           { cause },
         )
@@ -103,8 +105,9 @@ export class Transport {
     }
     const either = signal === undefined ? end.signal : AbortSignal.any([signal, end.signal])
     const response = await receive(send(this.url + path, { ...rest, headers: all, signal: either }))
-    if (response.ok) return { response, receive, abort: () => end.abort() }
-    throw errorOf(response, await receive(response.json()).catch(() => null))
+    if (!response.ok) throw errorOf(response, await receive(response.json()).catch(() => null))
+    if (response.headers.get('stratalog-unconfirmed')) this.#options.onUnconfirmed?.(path)
+    return { response, receive, abort: () => end.abort() }
   }
 }
 
