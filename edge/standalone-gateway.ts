@@ -159,10 +159,10 @@ function bucketOf(
         { ...ports, memory: new ReadMemory(READ_POOL_BYTES_MAX) },
         { ...SERVER_LIMITS, refusesSecured },
       )
-  return { archived, inbox: inboxOf(archived.archive.bucket, isolated) }
+  return { archived, inbox: inboxOf(archived.archive.bucket, options) }
 }
 
-function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
+function inboxOf(bucket: BucketPorts, { isolated = false, log }: StandaloneOptions): IntakeStore {
   const { replicas, inUse, clock, crypto } = bucket
   const open = ({ name, store: untimed }: Replica): Inbox => {
     const store = withDeadlines(untimed, clock, () => clock.monotonicMs() + QUERY_TIMEOUT_MS)
@@ -171,7 +171,11 @@ function inboxOf(bucket: BucketPorts, isolated: boolean): IntakeStore {
       inUse.checkOwner(name, await owner())
       await inUse.checkMark(name, () => readMark(store, crypto).catch(unlessRefused))
     }
-    return new Inbox({ store, checkDrained, clock, crypto, isolated })
+    const onStored = (): void => {
+      if (inUse.shouldWarn(clock.wallMs()))
+        log('warn', 'no broker confirms the intake', { store: store.traits.url })
+    }
+    return new Inbox({ store, checkDrained, onStored, clock, crypto, isolated })
   }
   if (replicas.length === 1) return open(must(replicas[0], 'There is a main store'))
   const viewOf = (replica: Replica): { own: StoresInUse; directory: TopicDirectory } => {

@@ -10,6 +10,8 @@ import { archiveEnd, type Manifest } from '../../src/tier/manifest/manifest.ts'
 
 /** Maximum number of remembered checks. A full table is cleared. */
 const REACHED_MAX = 1000
+/** The silence of the brokers that causes a warning, and the time between two warnings. */
+const SILENCE_MS = 60_000
 
 /** The stores of a cluster at the wall time `asOfMs`. */
 export interface StoreList {
@@ -35,6 +37,8 @@ export const outdatedStore = (name: string): OperatingError =>
 export class StoresInUse {
   #list: StoreList | null = null
   #hasHeard = false
+  /** The wall time of the brokers' last response, or of the last warning. */
+  #silenceFromMs = -Infinity
   /** The marks of the broker that answered last, as `CHAIN:SEQUENCE`. */
   #marks: readonly string[] = []
   readonly #reached = new Set<string>()
@@ -63,7 +67,18 @@ export class StoresInUse {
     const retired = words.flatMap((word) => /^(.+):retired$/.exec(word)?.[1] ?? [])
     this.#marks = words.filter((word) => /:\d+$/.test(word))
     this.#hasHeard = true
+    this.#silenceFromMs = asOfMs
     this.#update({ clusterId, restores: Number(restores) || 0, stores, retired, asOfMs })
+  }
+
+  /**
+   * Whether to warn that the brokers are silent. A store cannot show that they have left it, so
+   * the checks below pass without them.
+   */
+  shouldWarn(nowMs: number): boolean {
+    if (nowMs - this.#silenceFromMs < SILENCE_MS) return false
+    this.#silenceFromMs = nowMs
+    return true
   }
 
   /** Takes in a snapshot, unless it belongs to another cluster than the brokers. */

@@ -28,6 +28,8 @@ export interface InboxDeps {
   readonly isolated?: boolean
   /** Throws unless brokers can drain what this process writes to the store. */
   readonly checkDrained?: () => Promise<void>
+  /** Called after each write. */
+  readonly onStored?: () => void
 }
 
 /** The intake as a gateway uses it. */
@@ -120,6 +122,7 @@ export class Inbox {
         throw new OperatingError('fenced', text, cause)
       })
     })
+    this.#deps.onStored?.()
     return name
   }
 

@@ -1,5 +1,6 @@
 // A gateway whose stores are no longer those of the brokers must not use them in silence.
 import { expect, test } from 'vitest'
+import { connect } from '../../../src/client/client.ts'
 import { SimBucket } from '../../sim/object-store.ts'
 import type { SimCluster } from '../../simulator/cluster.ts'
 import { restoreTo } from '../../simulator/restored.ts'
@@ -64,6 +65,37 @@ test('a store that is not that of the brokers takes no records', () =>
     await cluster.sleep(3_000)
     const response = await store(stage.standalone({ store: other.connect() }))
     expect([response.status, other.keys()]).toEqual([503, []])
+  }))
+
+test('a gateway warns of records that it stores without word from a broker', () =>
+  HttpFixture.run(async (stage, cluster) => {
+    await cluster.sleep(3_000)
+    const warned: string[] = []
+    const gateway = (name: string, brokers: string[]): Http =>
+      stage.standalone({ store: stage.store(), brokers, log: () => void warned.push(name) })
+    const all = [gateway('alone', []), gateway('connected', ['http://b1:8080'])]
+    const storeInAll = async (): Promise<void> => {
+      for (const http of [...all, ...all]) expect((await store(http)).status).toBe(202)
+    }
+    await storeInAll()
+    expect(warned.splice(0)).toEqual(['alone'])
+    // The brokers may now run at other addresses, on a copy of the bucket.
+    for (const machine of cluster.machines) machine.kill()
+    await cluster.sleep(61_000)
+    await storeInAll()
+    expect(warned).toEqual(['alone', 'connected'])
+  }))
+
+test('the client reports the reads that no broker has confirmed', () =>
+  HttpFixture.run(async (stage, cluster) => {
+    await cluster.sleep(3_000)
+    const paths: string[] = []
+    for (const brokers of [['http://b1:8080'], []]) {
+      const fetch = stage.standalone({ store: stage.store(), brokers })
+      const onUnconfirmed = (path: string): void => void paths.push(path)
+      await connect({ url: 'http://localhost', fetch, onUnconfirmed }).read('orders', 0)
+      expect(paths).toEqual(brokers.length > 0 ? [] : [expect.stringContaining(ORDERS)])
+    }
   }))
 
 test('the old main store serves no read and takes no records after a restore from a mirror', () =>
