@@ -53,8 +53,8 @@ export class Fleet {
   }
 }
 
-/** Long enough for a cold runtime on a busy machine. */
-const START_MS = 30_000
+/** With an empty cache Deno needs 4 seconds of CPU, and a whole fleet starts at once. */
+const START_MS = 120_000
 
 async function onRuntime(
   runtime: string,
