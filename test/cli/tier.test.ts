@@ -145,6 +145,15 @@ function copyOfBucket(): { readonly there: string; readonly files: (pattern: Reg
   }
 }
 
+test('tier thaw does not report a topic as thawed that this store lacks', async () => {
+  const copy = copyOfBucket()
+  const words = ['thaw', 'history', '--store', `file://${copy.there}`]
+  expect((await tier(...words)).code).toBe(0)
+  fs.rmSync(dirname(dirname(must(copy.files(/\/head$/)[0], 'a head'))), { recursive: true })
+  const { code, err } = await tier(...words)
+  expect([code, err]).toEqual([1, expect.stringContaining('history is not archived')])
+})
+
 describe('tier skip', () => {
   test('skips exactly the requested offsets of a damaged block', async () => {
     const copy = copyOfBucket()

@@ -3,11 +3,12 @@
 // restore has set aside. Without a topic it brings back what must never be offline.
 import { Command } from 'commander'
 import { isoTime } from '../../../base/calendar.ts'
-import { UsageError } from '../../../base/errors.ts'
+import { OperatingError, UsageError } from '../../../base/errors.ts'
 import { MiB } from '../../../base/units.ts'
 import { sleep } from '../../../flow/backoff.ts'
 import type { KeepAction } from '../../../ports/keeping.ts'
 import { classNamed } from '../../../ports/storage-classes.ts'
+import { hasObjects } from '../../../tier/bucket/bulk-operations.ts'
 import { keepingCost, thawCost } from '../../../tier/cost/classes.ts'
 import { pricesOf } from '../../../tier/cost/prices.ts'
 import { topicPrefix } from '../../../tier/keys.ts'
@@ -135,6 +136,8 @@ async function objectsOf(
   if ((flags.from ?? flags.to ?? flags.partition) === undefined) {
     if (topic === undefined) return objectsIn(store, '', (key) => !isSegmentKey(key))
     const [{ topicId = '' } = {}] = await ownersOf(tools, topic)
+    if (!(await hasObjects(store, topicPrefix(topicId))))
+      throw new OperatingError('absent', `Topic ${topic} is not archived in ${flags.store}`)
     return objectsIn(store, topicPrefix(topicId), isSegmentKey)
   }
   if (topic === undefined) throw new UsageError('--from, --to and --partition need a topic')

@@ -49,7 +49,7 @@ interface Search extends AuditPorts {
   readonly nowMs?: number
 }
 
-/** Returns the lost heads, and warns of the losses that an unfinished upload could explain. */
+/** Returns the lost heads, and warns of the gaps that an upload or another store could explain. */
 export async function findLostHeads(
   search: Search,
   warn: (text: string) => void,
@@ -62,7 +62,22 @@ export async function findLostHeads(
     const text = 'these topics have records, but no archive of some partitions'
     warn(`${text}, which is normal only until their first upload: ${names.join(', ')}`)
   }
+  const others = topicsElsewhere(search).join(', ')
+  if (others !== '')
+    warn(`these topics are archived only in other stores, so this omits their records: ${others}`)
   return found.flatMap(({ head, mayBeUnfinished }) => (mayBeUnfinished ? [] : head))
+}
+
+/** The tiered topics whose stores do not include this one. */
+function topicsElsewhere({ image, topic }: Search): string[] {
+  const { store: own = MAIN_STORE, inherited = {} } = gatewayFactsOf(image) ?? {}
+  const isElsewhere = ({ name, configs }: TopicImage): boolean => {
+    const text = (setting: string): string => configs.get(setting) ?? inherited[setting] ?? ''
+    const isTiered = text('remote.storage.enable').trim().toLowerCase() === 'true'
+    if ((topic ?? name) !== name || !isTiered) return false
+    return !listItems(text('tier.stores') || MAIN_STORE).includes(own)
+  }
+  return [...image.allTopics()].flatMap((one) => (isElsewhere(one) ? one.name : [])).sort()
 }
 
 /** The topics that lack the head of a partition whose records the newest moment expects here. */
