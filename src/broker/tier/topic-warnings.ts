@@ -22,6 +22,9 @@ export interface TopicWarningsDeps extends LoopDeps, CostSources {
 /** Only a topic's own settings count. The brokers' defaults may be meant for other topics. */
 const WATCHED = ['tier.cold.after.ms', 'tier.stores', 'tier.ack.stores']
 
+const STOPPED =
+  'its archive can keep expired and deleted records, until the topic is tiered again or deleted'
+
 const isWatched = (topic?: TopicImage): topic is TopicImage =>
   WATCHED.some((name) => topic?.configs.has(name))
 
@@ -41,7 +44,15 @@ export class TopicWarnings {
     this.#loop.start(AT_ONCE)
   }
 
-  applied({ image, topicConfigs }: ImageDelta): void {
+  applied({ before, image, topicConfigs }: ImageDelta): void {
+    const { settings, telemetry } = this.#deps
+    for (const id of topicConfigs) {
+      const [old, topic] = [before.topicById(id), image.topicById(id)]
+      if (old === undefined || topic === undefined) continue
+      // A leader opens no archive for such a topic while its disk has all records.
+      if (settings.topic(old.configs).isArchiving && !settings.topic(topic.configs).isArchiving)
+        telemetry.log('warn', 'a topic is no longer tiered', { topic: topic.name, reason: STOPPED })
+    }
     if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
   }
 

@@ -670,3 +670,39 @@ test('A broker that lacks a store keeps the records that need it', () => {
     expect(tier?.storesFault).toContain('--mirror')
   })
 })
+
+test('The tools of a store name the topics that are archived only in others', () =>
+  story({ ...FAST, 'tier.stores': 'far' }, TWO_STORES, async ({ bucket, far, ports, ...it }) => {
+    const create = (name: string, configs: Values) =>
+      it.cluster.client.createTopic(name, { configs })
+    await create('near', FAST)
+    await create('both', { ...FAST, 'tier.stores': 'far, main' })
+    await create('local', {})
+    await it.write('a')
+    const warningsOf = async (source: SimBucket, topic?: string): Promise<string[]> => {
+      const store = source.connect()
+      const { warnings } = await verifyBucket({ ...ports, store }, { topic })
+      const copy = {
+        from: store,
+        to: it.spare.connect(),
+        warn: (text: string) => warnings.push(text),
+      }
+      if (source === bucket && topic === undefined) await copyBucket({ ...ports, ...copy }, {})
+      return warnings
+    }
+    const lacks = (names: string): unknown => expect.stringMatching(`other stores.*: ${names}$`)
+    expect(await warningsOf(bucket)).toEqual([lacks('t'), lacks('t')])
+    expect(await warningsOf(far)).toEqual([lacks('near')])
+    expect(await warningsOf(bucket, 'both')).toEqual([])
+  }))
+
+test('A broker warns when a topic stops being tiered', () =>
+  story(FAST, {}, async ({ cluster, machine }) => {
+    await cluster.client.createTopic('never', { configs: { 'remote.storage.enable': 'false' } })
+    await alter(cluster, 't', { 'remote.storage.enable': 'false' })
+    await alter(cluster, 't', { 'retention.ms': '1000' })
+    expect(cluster.logged('a topic is no longer tiered')).toHaveLength(1)
+    await machine.stop()
+    await machine.start()
+    expect(cluster.logged('a topic is no longer tiered').length).toBeLessThan(2)
+  }))
