@@ -327,9 +327,8 @@ export class Tier {
       (subject) => this.#backoff.errorOf(subject)?.message ?? null,
     )
     const holds = tier.work.tasks().map(({ tierStore }) => tierStore.hold)
-    return (
-      [...messages, ...holds, tier.damageText].find((text) => text !== null) ?? tier.storesFault
-    )
+    const error = [...messages, ...holds, tier.damageText].find((text) => text !== null)
+    return withStoresFault(tier, error)
   }
 
   /** The partition's gravest error that no retry ends, or null. */
@@ -338,7 +337,7 @@ export class Tier {
     const textOf = (kind: OperatingError['kind']): string | undefined =>
       errors.find((error) => error instanceof OperatingError && error.kind === kind)?.message
     const damage = textOf('corrupt') ?? tier.damageText
-    const reason = damage ?? textOf('refused') ?? tier.storesFault
+    const reason = withStoresFault(tier, damage ?? textOf('refused'))
     return reason === null ? null : { reason, isDamaged: damage !== null }
   }
 
@@ -494,4 +493,9 @@ function secondaryMetrics(telemetry: Telemetry): SecondaryMetrics {
       'Damaged or missing objects that were restored from another store.',
     ),
   }
+}
+
+/** A store that the broker lacks comes first, because it may have the objects that seem lost. */
+function withStoresFault({ storesFault }: PartitionTier, error: string | undefined): string | null {
+  return [storesFault, error].filter(Boolean).join('. ') || null
 }

@@ -2,6 +2,8 @@
 // settings name. `topic describe` asks for the warning, and the log gets it once for each version
 // of a topic's settings, because Kafka's tools show none. The size of the segments is known only
 // later, so a broker with such topics looks again each day.
+//
+// It also logs the changes that leave records in a store which no broker will erase.
 import type { ConfigMap, TopicImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -10,6 +12,7 @@ import { AT_ONCE, Loop, type LoopDeps } from '../../flow/loop.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { DAY_MS } from '../../tier/cost/classes.ts'
 import { archivedOf, coldWarnings } from '../../tier/cost/warnings.ts'
+import { topicPrefix } from '../../tier/keys.ts'
 import { summaryOf } from '../../tier/manifest/summary.ts'
 import { pricedStores, type CostSources } from './costs.ts'
 
@@ -44,8 +47,15 @@ export class TopicWarnings {
     this.#loop.start(AT_ONCE)
   }
 
-  applied({ before, image, topicConfigs }: ImageDelta): void {
-    const { settings, telemetry } = this.#deps
+  applied({ before, image, topicConfigs, removedTopics }: ImageDelta): void {
+    const { settings, telemetry, stores } = this.#deps
+    for (const { id, name: topic, configs } of removedTopics) {
+      for (const store of settings.topic(configs).stores) {
+        if (stores.some(({ name }) => name === store)) continue
+        const fields = { topic, store, prefix: topicPrefix(id) }
+        telemetry.log('warn', 'a deleted topic stays in a store', fields)
+      }
+    }
     for (const id of topicConfigs) {
       const [old, topic] = [before.topicById(id), image.topicById(id)]
       if (old === undefined || topic === undefined) continue

@@ -29,6 +29,7 @@ import {
   offsetOf,
   produce,
   producerOf,
+  remove,
   transact,
   trim,
 } from '../links/actions.ts'
@@ -705,4 +706,27 @@ test('A broker warns when a topic stops being tiered', () =>
     await machine.stop()
     await machine.start()
     expect(cluster.logged('a topic is no longer tiered').length).toBeLessThan(2)
+  }))
+
+test('A broker names the store that it lacks before it calls an archive lost or deleted', () =>
+  story({ ...FAST, 'tier.stores': 'far', 'local.retention.ms': '1' }, TWO_STORES, async (it) => {
+    const { cluster, machine } = it
+    await it.write('ab')
+    await machine.stop()
+    machine.mirrors = {}
+    delete machine.settings['store.mirrors']
+    await machine.start()
+    await it.write('c')
+    const { tiering, partitions } = machine.broker
+    const text: unknown = expect.stringMatching(
+      /^The store far .*--mirror far=URL.*Cannot archive t-0/,
+    )
+    expect(tiering?.errorOf('t', partitions)).toEqual(text)
+    expect(tiering?.archiveFaults(partitions)).toContainEqual(
+      expect.objectContaining({ isDamaged: true, reason: text }),
+    )
+    const prefix = topicPrefix(topicIn(cluster, 't').topicId)
+    await remove(cluster, 't')
+    await cluster.sleep(1000)
+    expect(JSON.stringify(cluster.logged('a deleted topic stays in a store'))).toContain(prefix)
   }))
