@@ -382,7 +382,7 @@ const tier: readonly Setting[] = [
   list(
     'tier.stores',
     '',
-    'Names of the stores that hold the archive, primary first. Empty keeps the current placement.',
+    'Stores that hold the archive, primary first. Empty keeps the primary, and updates no other.',
     { synonyms: [{ name: 'tier.stores' }] },
   ),
   int(

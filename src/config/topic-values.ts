@@ -24,7 +24,7 @@ export interface TopicSettings {
   /** Whether sealed segments are uploaded. */
   readonly isArchiving: boolean
   readonly uploadLagMaxMs: number
-  /** The stores that should hold the archive. An empty list keeps the current placement. */
+  /** The stores that should hold the archive. An empty list keeps the current primary. */
   readonly stores: readonly string[]
   readonly ackStores: number
   /** Absent unless segments go cold. `classes` has the items of `tier.cold.class`. */

@@ -37,6 +37,11 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'minTimestamp + blocks.timeAt(i) < query.fromMs',
     'true',
   ),
+  'copy-omits-topics-in-silence': testedIn('services/restore/mishaps')(
+    'The tools of a store name the topics',
+    'services/restore/broker/lost-heads',
+    '!holders.includes(own)',
+  ),
   'drain-trusts-unconfirmed-append': drain(
     'searches the log after a start',
     'tier/intake/drain',

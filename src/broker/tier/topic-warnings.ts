@@ -27,6 +27,7 @@ const WATCHED = ['tier.cold.after.ms', 'tier.stores', 'tier.ack.stores']
 
 const STOPPED =
   'its archive can keep expired and deleted records, until the topic is tiered again or deleted'
+const FROZEN = 'without tier.stores, its secondary stores get no new records and keep the old ones'
 
 const isWatched = (topic?: TopicImage): topic is TopicImage =>
   WATCHED.some((name) => topic?.configs.has(name))
@@ -59,9 +60,12 @@ export class TopicWarnings {
     for (const id of topicConfigs) {
       const [old, topic] = [before.topicById(id), image.topicById(id)]
       if (old === undefined || topic === undefined) continue
+      const [from, to] = [settings.topic(old.configs), settings.topic(topic.configs)]
       // A leader opens no archive for such a topic while its disk has all records.
-      if (settings.topic(old.configs).isArchiving && !settings.topic(topic.configs).isArchiving)
+      if (from.isArchiving && !to.isArchiving)
         telemetry.log('warn', 'a topic is no longer tiered', { topic: topic.name, reason: STOPPED })
+      if (from.isArchiving && from.stores.length > 1 && to.stores.length === 0)
+        telemetry.log('warn', 'a topic is no longer copied', { topic: topic.name, reason: FROZEN })
     }
     if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
   }

@@ -695,6 +695,10 @@ test('The tools of a store name the topics that are archived only in others', ()
     expect(await warningsOf(bucket)).toEqual([lacks('t'), lacks('t')])
     expect(await warningsOf(far)).toEqual([lacks('near')])
     expect(await warningsOf(bucket, 'both')).toEqual([])
+    // Without a list, an archive stays in its primary store.
+    await alter(it.cluster, 't', { 'tier.stores': '' })
+    await it.write('b')
+    expect([await warningsOf(bucket, 't'), await warningsOf(far, 't')]).toEqual([[lacks('t')], []])
   }))
 
 test('A broker warns when a topic stops being tiered', () =>
@@ -729,4 +733,13 @@ test('A broker names the store that it lacks before it calls an archive lost or 
     await remove(cluster, 't')
     await cluster.sleep(1000)
     expect(JSON.stringify(cluster.logged('a deleted topic stays in a store'))).toContain(prefix)
+  }))
+
+test('A broker warns when an empty list of stores ends the copies', () =>
+  story({ ...FAST, 'tier.stores': 'main,far' }, TWO_STORES, async ({ cluster }) => {
+    for (const stores of ['main', '', 'main,far'])
+      await alter(cluster, 't', { 'tier.stores': stores })
+    expect(cluster.logged('a topic is no longer copied')).toEqual([])
+    await alter(cluster, 't', { 'tier.stores': '' })
+    expect(cluster.logged('a topic is no longer copied')).toHaveLength(1)
   }))

@@ -3,6 +3,7 @@
 //
 // A crash also leaves segments beyond a head, but only from the cluster's last minutes. Times prove
 // no crash, because a copied bucket has new ones. They only decide if a command fails or warns.
+import { FormatError, OperatingError } from '../../../base/errors.ts'
 import { gatewayFactsOf, restoresOf } from '../../../cluster/gateway-routing.ts'
 import type { ClusterImage, TopicImage } from '../../../cluster/image.ts'
 import { rewindsOf } from '../../../cluster/rewinds.ts'
@@ -12,9 +13,10 @@ import { forEachConcurrent } from '../../../flow/for-each.ts'
 import { voidFrom } from '../../../log/truncation/rewind.ts'
 import { auditHead } from '../../../tier/audit/audit-head.ts'
 import type { AuditFinding, AuditPorts } from '../../../tier/audit/audit-partition.ts'
-import { listObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
+import { firstObjects, listObjects, listUnordered } from '../../../tier/bucket/bulk-operations.ts'
 import * as keys from '../../../tier/keys.ts'
 import { archiveEnd } from '../../../tier/manifest/manifest.ts'
+import { decodeHint, hintPrefix, type ReadHint } from '../../../tier/read-hint.ts'
 import { isTrusted, periodsOf } from '../../../tier/repair/distrust.ts'
 import { newestMoment } from '../core/moments.ts'
 
@@ -62,22 +64,45 @@ export async function findLostHeads(
     const text = 'these topics have records, but no archive of some partitions'
     warn(`${text}, which is normal only until their first upload: ${names.join(', ')}`)
   }
-  const others = topicsElsewhere(search).join(', ')
+  const others = (await topicsElsewhere(search)).join(', ')
   if (others !== '')
     warn(`these topics are archived only in other stores, so this omits their records: ${others}`)
   return found.flatMap(({ head, mayBeUnfinished }) => (mayBeUnfinished ? [] : head))
 }
 
 /** The tiered topics whose stores do not include this one. */
-function topicsElsewhere({ image, topic }: Search): string[] {
-  const { store: own = MAIN_STORE, inherited = {} } = gatewayFactsOf(image) ?? {}
-  const isElsewhere = ({ name, configs }: TopicImage): boolean => {
-    const text = (setting: string): string => configs.get(setting) ?? inherited[setting] ?? ''
+async function topicsElsewhere(search: Search): Promise<string[]> {
+  const { image, topic } = search
+  const { store: own = MAIN_STORE, stores = [], inherited = {} } = gatewayFactsOf(image) ?? {}
+  const names: string[] = []
+  await forEachConcurrent(image.allTopics(), READS_MAX, async (one) => {
+    const text = (setting: string): string => one.configs.get(setting) ?? inherited[setting] ?? ''
     const isTiered = text('remote.storage.enable').trim().toLowerCase() === 'true'
-    if ((topic ?? name) !== name || !isTiered) return false
-    return !listItems(text('tier.stores') || MAIN_STORE).includes(own)
+    if ((topic ?? one.name) !== one.name || !isTiered) return
+    const listed = listItems(text('tier.stores'))
+    // Without a list, an archive stays where it was.
+    const hint = listed.length === 0 && stores.length > 1 ? await firstHint(search, one) : null
+    const holders = listed.length > 0 ? listed : [hint ? (hint.elsewhere ?? own) : MAIN_STORE]
+    if (!holders.includes(own)) names.push(one.name)
+  })
+  return names.sort()
+}
+
+/** Returns null if the topic has no intact hint. */
+async function firstHint(
+  { store, crypto }: Search,
+  { id, name }: TopicImage,
+): Promise<ReadHint | null> {
+  const [first] = await firstObjects(store, hintPrefix(crypto, name), 1)
+  try {
+    const found = first === undefined ? null : await store.get(first.key)
+    const hint = found && decodeHint(crypto, found.bytes)
+    return hint?.topicId === id ? hint : null
+  } catch (error) {
+    if (error instanceof FormatError) return null
+    if (error instanceof OperatingError && error.kind !== 'retry') return null
+    throw error
   }
-  return [...image.allTopics()].flatMap((one) => (isElsewhere(one) ? one.name : [])).sort()
 }
 
 /** The topics that lack the head of a partition whose records the newest moment expects here. */
