@@ -2,6 +2,8 @@
 // settings name. `topic describe` asks for the warning, and the log gets it once for each version
 // of a topic's settings, because Kafka's tools show none. The size of the segments is known only
 // later, so a broker with such topics looks again each day.
+//
+// It also logs the changes that leave records in a store which no broker will erase.
 import type { ConfigMap, TopicImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -10,6 +12,7 @@ import { AT_ONCE, Loop, type LoopDeps } from '../../flow/loop.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { DAY_MS } from '../../tier/cost/classes.ts'
 import { archivedOf, coldWarnings } from '../../tier/cost/warnings.ts'
+import { topicPrefix } from '../../tier/keys.ts'
 import { summaryOf } from '../../tier/manifest/summary.ts'
 import { pricedStores, type CostSources } from './costs.ts'
 
@@ -21,6 +24,10 @@ export interface TopicWarningsDeps extends LoopDeps, CostSources {
 
 /** Only a topic's own settings count. The brokers' defaults may be meant for other topics. */
 const WATCHED = ['tier.cold.after.ms', 'tier.stores', 'tier.ack.stores']
+
+const STOPPED =
+  'its archive can keep expired and deleted records, until the topic is tiered again or deleted'
+const FROZEN = 'without tier.stores, its secondary stores get no new records and keep the old ones'
 
 const isWatched = (topic?: TopicImage): topic is TopicImage =>
   WATCHED.some((name) => topic?.configs.has(name))
@@ -41,7 +48,25 @@ export class TopicWarnings {
     this.#loop.start(AT_ONCE)
   }
 
-  applied({ image, topicConfigs }: ImageDelta): void {
+  applied({ before, image, topicConfigs, removedTopics }: ImageDelta): void {
+    const { settings, telemetry, stores } = this.#deps
+    for (const { id, name: topic, configs } of removedTopics) {
+      for (const store of settings.topic(configs).stores) {
+        if (stores.some(({ name }) => name === store)) continue
+        const fields = { topic, store, prefix: topicPrefix(id) }
+        telemetry.log('warn', 'a deleted topic stays in a store', fields)
+      }
+    }
+    for (const id of topicConfigs) {
+      const [old, topic] = [before.topicById(id), image.topicById(id)]
+      if (old === undefined || topic === undefined) continue
+      const [from, to] = [settings.topic(old.configs), settings.topic(topic.configs)]
+      // A leader opens no archive for such a topic while its disk has all records.
+      if (from.isArchiving && !to.isArchiving)
+        telemetry.log('warn', 'a topic is no longer tiered', { topic: topic.name, reason: STOPPED })
+      if (from.isArchiving && from.stores.length > 1 && to.stores.length === 0)
+        telemetry.log('warn', 'a topic is no longer copied', { topic: topic.name, reason: FROZEN })
+    }
     if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
   }
 

@@ -29,6 +29,7 @@ import {
   offsetOf,
   produce,
   producerOf,
+  remove,
   transact,
   trim,
 } from '../links/actions.ts'
@@ -686,3 +687,75 @@ test('A broker that lacks a store keeps the records that need it', () => {
     expect(tier?.storesFault).toContain('--mirror')
   })
 })
+
+test('The tools of a store name the topics that are archived only in others', () =>
+  story({ ...FAST, 'tier.stores': 'far' }, TWO_STORES, async ({ bucket, far, ports, ...it }) => {
+    const create = (name: string, configs: Values) =>
+      it.cluster.client.createTopic(name, { configs })
+    await create('near', FAST)
+    await create('both', { ...FAST, 'tier.stores': 'far, main' })
+    await create('local', {})
+    await it.write('a')
+    const warningsOf = async (source: SimBucket, topic?: string): Promise<string[]> => {
+      const store = source.connect()
+      const { warnings } = await verifyBucket({ ...ports, store }, { topic })
+      const copy = {
+        from: store,
+        to: it.spare.connect(),
+        warn: (text: string) => warnings.push(text),
+      }
+      if (source === bucket && topic === undefined) await copyBucket({ ...ports, ...copy }, {})
+      return warnings
+    }
+    const lacks = (names: string): unknown => expect.stringMatching(`other stores.*: ${names}$`)
+    expect(await warningsOf(bucket)).toEqual([lacks('t'), lacks('t')])
+    expect(await warningsOf(far)).toEqual([lacks('near')])
+    expect(await warningsOf(bucket, 'both')).toEqual([])
+    // Without a list, an archive stays in its primary store.
+    await alter(it.cluster, 't', { 'tier.stores': '' })
+    await it.write('b')
+    expect([await warningsOf(bucket, 't'), await warningsOf(far, 't')]).toEqual([[lacks('t')], []])
+  }))
+
+test('A broker warns when a topic stops being tiered', () =>
+  story(FAST, {}, async ({ cluster, machine }) => {
+    await cluster.client.createTopic('never', { configs: { 'remote.storage.enable': 'false' } })
+    await alter(cluster, 't', { 'remote.storage.enable': 'false' })
+    await alter(cluster, 't', { 'retention.ms': '1000' })
+    expect(cluster.logged('a topic is no longer tiered')).toHaveLength(1)
+    await machine.stop()
+    await machine.start()
+    expect(cluster.logged('a topic is no longer tiered').length).toBeLessThan(2)
+  }))
+
+test('A broker names the store that it lacks before it calls an archive lost or deleted', () =>
+  story({ ...FAST, 'tier.stores': 'far', 'local.retention.ms': '1' }, TWO_STORES, async (it) => {
+    const { cluster, machine } = it
+    await it.write('ab')
+    await machine.stop()
+    machine.mirrors = {}
+    delete machine.settings['store.mirrors']
+    await machine.start()
+    await it.write('c')
+    const { tiering, partitions } = machine.broker
+    const text: unknown = expect.stringMatching(
+      /^The store far .*--mirror far=URL.*Cannot archive t-0/,
+    )
+    expect(tiering?.errorOf('t', partitions)).toEqual(text)
+    expect(tiering?.archiveFaults(partitions)).toContainEqual(
+      expect.objectContaining({ isDamaged: true, reason: text }),
+    )
+    const prefix = topicPrefix(topicIn(cluster, 't').topicId)
+    await remove(cluster, 't')
+    await cluster.sleep(1000)
+    expect(JSON.stringify(cluster.logged('a deleted topic stays in a store'))).toContain(prefix)
+  }))
+
+test('A broker warns when an empty list of stores ends the copies', () =>
+  story({ ...FAST, 'tier.stores': 'main,far' }, TWO_STORES, async ({ cluster }) => {
+    for (const stores of ['main', '', 'main,far'])
+      await alter(cluster, 't', { 'tier.stores': stores })
+    expect(cluster.logged('a topic is no longer copied')).toEqual([])
+    await alter(cluster, 't', { 'tier.stores': '' })
+    expect(cluster.logged('a topic is no longer copied')).toHaveLength(1)
+  }))
