@@ -15,6 +15,7 @@ import { faultText, isAnnotated, isPaused, resourceOf } from '../../../src/manag
 import { clusterOf, type Fault } from '../../../src/manage/apply/resource.ts'
 import { carryOut } from '../../../src/manage/apply/write.ts'
 import { revocationsOf } from '../../../src/manage/client/admin/access.ts'
+import { qualified } from '../../../src/services/schemas/ports/contexts.ts'
 import type { Connection } from '../cluster/session.ts'
 import type { Context, Stratalog } from '../cluster/spec.ts'
 import { isBrief } from '../kube.ts'
@@ -50,7 +51,8 @@ const textOf = (fault: Fault): string =>
 function dataOf({ spec, metadata }: Reported): unknown {
   const fields = (spec ?? {}) as Record<string, unknown>
   const { topicName, tableName, subject, linkName, pushName } = fields
-  return topicName ?? tableName ?? subject ?? linkName ?? pushName ?? metadata.name
+  if (typeof subject === 'string') return qualified('', subject)
+  return topicName ?? tableName ?? linkName ?? pushName ?? metadata.name
 }
 
 /** Returns the deleted resources whose data another one names, even a faulty or paused one. */

@@ -120,7 +120,8 @@ function diffDeclared(
     if (leavesCertificate(method, own, state)) edits.push(NO_CERTIFICATES)
     // A group or a quota exists only through its fields.
     const isNew = state === undefined && (edits.length > 0 || !/group|quota/.test(type))
-    if (isNew || edits.length > 0) changes.set(key, { type, name, item, state, resource, edits })
+    if (isNew || edits.length > 0)
+      changes.set(key, { type, name, item, state, resource, edits, twin: changes.get(key) })
     const fits = type === 'topic' ? observed.unwritten.has(key) : edits.every(isSecret)
     const presumed = fits ? state?.id : undefined
     // A user is its name, whoever has set its password.

@@ -113,6 +113,8 @@ export interface Change extends Named {
   /** The resource that causes the change. A prune has none. */
   readonly resource?: Resource | undefined
   readonly edits: readonly Edit[]
+  /** The change as an earlier resource causes it, which declares the item too. */
+  readonly twin?: Change | undefined
   /** Marks the deletion of a password whose user now has another login. Others revoke the user. */
   readonly keepsAccess?: boolean
   /** Marks a deletion that may hit what others rely on, such as an adopted item. */

@@ -74,13 +74,14 @@ interface Declaration {
   readonly freezerOf: (claim: Claim) => Resource | undefined
 }
 
-/** Compares resources with the cluster. Throws if the cluster cannot be read. */
+/** Compares resources with the cluster. Throws if it cannot be read. `known` adds faults. */
 export async function makePlan(
   cluster: Cluster,
   all: readonly Resource[],
   options: Options,
+  known: readonly Fault[] = [],
 ): Promise<Plan> {
-  const declaration = await declare(cluster, all, options)
+  const declaration = await declare(cluster, all, options, known)
   const { declared, used, wanted } = declaration
   const { faults, warnings } = declared
   const ledger = await ledgerOf(cluster, declared, options)
@@ -115,6 +116,9 @@ export async function makePlan(
   const isUsable = usableDespite(faults)
   for (const change of changes)
     if (change.resource !== undefined && !isUsable(change.resource)) refused.add(keyOf(change))
+  // The operator goes on with the sound resources, and none may lack an item that it shares.
+  if (options.owns && wanted.items.some((x) => refused.has(keyOf(x)) && isUsable(x.resource)))
+    return makePlan(cluster, all, options, faults)
 
   const possible = changes.filter((change) => !refused.has(keyOf(change)))
   const states = [...seen.states.values()]
@@ -155,10 +159,12 @@ async function declare(
   cluster: Cluster,
   all: readonly Resource[],
   options: Options,
+  known: readonly Fault[],
 ): Promise<Declaration> {
   const active = all.filter(({ metadata }) => !isPaused(metadata))
   const paused = all.filter(({ metadata }) => isPaused(metadata))
   const declared = await translate(cluster, active, options)
+  declared.faults.push(...known)
   const { items: pausedItems } = await translate(cluster, paused, options)
   const isUsable = usableDespite(declared.faults)
   const wanted = {

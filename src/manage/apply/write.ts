@@ -84,6 +84,7 @@ async function writeStages(
     lacksSuccessor ||= !options.owns && change.state === undefined
     if (change.type !== 'login' && !(change.item && isGrant(change))) unlimited.add(groupOf(change))
     faults.push(faultOf(change, message, field))
+    if (change.twin) fail(change.twin, message, field)
   }
   const warnings: Fault[] = []
   const warn: Run['fail'] = (...warning) => void warnings.push(faultOf(...warning))

@@ -2,8 +2,9 @@
 import { expect, test, vi } from 'vitest'
 import { ApiError } from '../../../infra/operator/kube.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
+import { isDeny } from '../../../src/manage/apply/drivers/rights.ts'
 import type { Type } from '../../../src/manage/apply/model.ts'
-import { rule } from '../../cli/apply/samples.ts'
+import { resource, rule } from '../../cli/apply/samples.ts'
 import {
   api,
   create,
@@ -99,4 +100,42 @@ test.each([403, 500])('a user whose Secret gets a %i fails alone and is not made
   const result = amidOthers('User', (userName) => ({ userName }), 'unmade')
   expect(await result.finally(() => spy.mockRestore())).toBe('Failed: a webhook')
   expect(await stage.ok('user list')).not.toContain('unmade')
+})
+
+/** Creates two resources with one deny. The first relies on it, and the second has more rules. */
+async function shareDeny(name: string, ...more: object[]): Promise<void> {
+  const deny = { ...rule('secret', 'Read'), type: 'deny' }
+  await create('Acl', `${name}-a`, { principal: name, acls: [rule('*', 'Read'), deny] })
+  await create('Acl', `${name}-b`, { principal: name, acls: [deny, ...more] })
+}
+
+test('a refused resource holds up no rule that another declares too', async () => {
+  const taken = rule('taken', 'Read')
+  const input = [resource('Acl', 'taken', { principal: 'shared', acls: [taken] })]
+  await stage.ok('apply - --owner files', { input })
+  await shareDeny('shared', taken)
+  await pass()
+  expect(await verdict('Acl', 'shared-b')).toContain('it belongs to files')
+  expect(await verdict('Acl', 'shared-a')).toBe('Ready: In sync')
+  expect(await stage.ok('acl list')).toMatch(/User:shared +Deny/)
+})
+
+test('a deny that fails holds up the grants of each resource that declares it', async () => {
+  const { write } = DRIVERS.acl
+  const spy = vi.spyOn(DRIVERS.acl, 'write').mockImplementation(async (run, changes) => {
+    if (!changes.some(isDeny)) return write(run, changes)
+    for (const change of changes) run.fail(change, 'refused')
+  })
+  await shareDeny('unlucky')
+  await pass().finally(() => spy.mockRestore())
+  expect(await stage.ok('acl list')).not.toContain('unlucky')
+  expect(await verdict('Acl', 'unlucky-a')).toMatch(/^Failed: .*refused/)
+})
+
+test('a subject is deleted with its resource under either of its names', async () => {
+  const schema = await create('Schema', 'spelt', { subject: ':.:spelt', ...SCHEMA }, DELETES)
+  await pass()
+  await kube.delete(schema)
+  await pass()
+  expect(await stage.ok('export --only schema')).not.toContain('spelt')
 })
