@@ -13,5 +13,11 @@ export async function withCluster(
 ): Promise<void> {
   const target = await resolveTarget(flags)
   const http: Cluster['http'] = (requests) => withRegistry(flags, io, requests)
-  await withClient(target, io, (client) => work({ client, target, http }))
+  const told = new Set<string>()
+  const onDoubt = async (message: string): Promise<void> => {
+    if (told.has(message)) return
+    told.add(message)
+    await io.err.write(`warning: ${message}\n`)
+  }
+  await withClient(target, io, (client) => work({ client, target, http, onDoubt }))
 }

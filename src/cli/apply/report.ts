@@ -37,9 +37,12 @@ function editText(change: Change, { field, from, to }: Edit): string {
 }
 
 /** Returns the changes and their totals, for people. */
-export function planLines({ changes, excess, lockouts }: Plan, hasColor: boolean): string[] {
+export function planLines(
+  { changes, excess, copies, lockouts }: Plan,
+  hasColor: boolean,
+): string[] {
   let verdict = lockouts > 0 ? 'gives less access than' : 'matches'
-  if (excess.length > 0) verdict = 'gives more access than'
+  if (excess.length + copies > 0) verdict = 'gives more access than'
   if (changes.length === 0) return [`No changes. The cluster ${verdict} the files.`]
   const lines = changes.flatMap((change) => {
     const { sign, color } = ACTIONS[actionOf(change)]

@@ -130,7 +130,8 @@ export async function applyFiles(
     if (isPreview) {
       const shown = await plan()
       await show(shown)
-      if (!flags.check || shown.changes.length + shown.excess.length + shown.lockouts === 0) return
+      const { changes, excess, copies, lockouts } = shown
+      if (!flags.check || changes.length + excess.length + copies + lockouts === 0) return
       throw new CheckFailedError('The cluster differs from the files')
     }
     const [{ changes }, faults] = await attempt(await plan())

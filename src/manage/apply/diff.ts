@@ -78,11 +78,12 @@ const isPinned = (field: string, state: State | undefined): boolean =>
 /** Whether an edit writes the item's secret. */
 export const isSecret = ({ field }: Edit): boolean => field === SECRET_FIELD
 
-function editsOf({ fields, defaults = {} }: Item, state: State | undefined): Edit[] {
-  return Object.keys({ ...defaults, ...fields, ...state?.fields }).flatMap((field) => {
+function editsOf({ fields, defaults = {}, presets }: Item, state: State | undefined): Edit[] {
+  return Object.keys({ ...defaults, ...presets, ...fields, ...state?.fields }).flatMap((field) => {
     const from = state?.fields[field]
     const unstated = state === undefined ? (defaults[field] ?? undefined) : from
-    const to = fields[field] ?? (field in defaults || isPinned(field, state) ? unstated : undefined)
+    const preset = state === undefined || from !== undefined ? presets?.[field] : undefined
+    const to = fields[field] ?? (field in defaults || isPinned(field, state) ? unstated : preset)
     return comparable(field, from) === comparable(field, to) ? [] : { field, from, to }
   })
 }

@@ -103,7 +103,7 @@ export function withoutMirrors(states: readonly State[], acls: readonly string[]
 }
 
 /** Returns the lines that tell what the export of an item lacks. */
-export function caveatsOf({ type, name, fields, mirrors = [] }: State): string[] {
+export function caveatsOf({ type, name, fields, mirrors = [], extras = [] }: State): string[] {
   if (type === 'push') return [`note: push ${name} lacks its secrets, fixed headers and query`]
   if (mirrors.length > 0)
     return [`note: the mirrors of link ${name} are left out; --only topic prints their settings`]
@@ -114,17 +114,26 @@ export function caveatsOf({ type, name, fields, mirrors = [] }: State): string[]
         `warning: schema ${name} refers to version ${version} of ${subject}, and the export has ` +
         'only the latest; in another cluster, register the older versions first',
     )
+    .concat(extras.length > 0 ? `warning: ${type} ${name} lacks its ${extras.join(' and ')}` : [])
 }
 
-/** Returns the documents in a stable order. Users, links and pushes come without their secrets. */
-export function documentsOf(states: readonly State[], types: readonly Type[]): object[] {
+/**
+ * Returns the documents in a stable order. Users, links and pushes come without their secrets. A
+ * principal with one of the links' `copies` gets no complete list.
+ */
+export function documentsOf(
+  states: readonly State[],
+  types: readonly Type[],
+  copies: readonly string[] = [],
+): object[] {
+  const linked = new Set(copies.map((name) => aclOf(name).principal))
   const all = (type: Type): State[] =>
     states.filter((one) => one.type === type).sort((a, b) => (a.name < b.name ? -1 : 1))
   const listsOf = (type: Type): Map<string, State[]> => Map.groupBy(all(type), (x) => x.list ?? '')
   const rules = listsOf('acl')
   const takeRules = (principal: string): object => {
     const acls = rulesOf(rules.get(principal) ?? [])
-    return rules.delete(principal) ? { acls } : {}
+    return !linked.has(principal) && rules.delete(principal) ? { acls } : {}
   }
   // A user with `acls` loses the roles that no file gives it.
   const userSpec = (name: string): object =>

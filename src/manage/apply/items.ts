@@ -57,11 +57,8 @@ const TOPIC_DEFAULTS = {
 
 /** The same as those of `table create`. */
 const TABLE_DEFAULTS = {
-  partitions: '6',
-  replicas: null,
-  'ack.after': 'fsync',
-  'unclean.leader.election.enable': 'false',
-  'table.conflicts': null,
+  defaults: { partitions: '6', replicas: null, 'table.conflicts': null },
+  presets: { 'ack.after': 'fsync', 'unclean.leader.election.enable': 'false' },
 }
 
 /** Files for Kafka 3 may have these. They only concern record formats that no broker here has. */
@@ -122,7 +119,7 @@ class Translator {
     switch (kind) {
       case 'Topic':
       case 'KafkaTopic': {
-        this.#topic(spec.topicName ?? name, spec, {}, TOPIC_DEFAULTS)
+        this.#topic(spec.topicName ?? name, spec, {}, { defaults: TOPIC_DEFAULTS })
         return
       }
       case 'Table': {
@@ -234,7 +231,7 @@ class Translator {
     name: string,
     spec: Spec<'Topic'>,
     implied: Config,
-    defaults: Item['defaults'] = {},
+    unstated: Pick<Item, 'defaults' | 'presets'>,
   ): void {
     this.#refuse([], isReservedTopic(name) ? `${name} is internal` : validateTopicName(name))
     const pathOf = (field?: string): Path => {
@@ -252,7 +249,7 @@ class Translator {
       ...(spec.replicas !== undefined && { replicas: String(spec.replicas) }),
       ...this.#settings({ ...spec.config, ...implied }, TOPIC_SETTINGS, pathOf),
     }
-    this.#add('topic', name, pathOf, { fields, defaults })
+    this.#add('topic', name, pathOf, { fields, ...unstated })
   }
 
   #table(name: string, spec: Spec<'Table'>): void {

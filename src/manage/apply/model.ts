@@ -57,6 +57,8 @@ export interface Item extends Named {
   readonly fields: Fields
   /** Fields that only a creation sets. Afterwards the cluster's values stand. Null sets nothing. */
   readonly defaults?: Readonly<Record<string, string | null>>
+  /** Fields that a creation sets, and to which another value in the cluster returns. */
+  readonly presets?: Fields
   readonly secret?: string
   readonly method?: Method
   readonly resource: Resource
@@ -77,6 +79,8 @@ export interface State extends Named {
   readonly isCopy?: boolean
   /** The topics that a link has created as its mirrors. */
   readonly mirrors?: readonly string[]
+  /** The parts that no resource can declare. */
+  readonly extras?: readonly string[]
   /** Tells how it differs from its resource in a way that no change repairs. */
   readonly warning?: string | undefined
 }
@@ -143,6 +147,8 @@ export interface Cluster {
   readonly confirmed?: Map<string, string>
   /** Runs before each batch of changes, and throws to end the run. */
   readonly demandLead?: () => void
+  /** Gets a doubt about the connections, maybe several times. */
+  readonly onDoubt?: (message: string) => Promise<void>
   /** Replaces the drivers of a plan. */
   readonly driverOf?: (type: Type) => Driver
   /** Runs requests against the HTTP port, which is dialled only if it is needed. */

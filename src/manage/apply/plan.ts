@@ -3,10 +3,12 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
+import { aclKey, PatternType, type Acl } from '../../security/acl/acl.ts'
+import { covers, prefixOf } from '../../services/links/core/acls.ts'
 import { ACCESS, diff, isGrant, type Difference, type Observed, type Policy } from './diff.ts'
 import { driverOf, faultOf } from './drivers/all.ts'
 import { lockedOut, oldCertificates, oldTokens } from './drivers/logins.ts'
-import { isDeny, listsOf } from './drivers/rights.ts'
+import { aclOf, isDeny, listsOf } from './drivers/rights.ts'
 import { allowsEveryone, certificateUsers } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readLedger, type Ledger } from './ledger.ts'
@@ -55,6 +57,8 @@ export interface Plan extends Difference, Pick<Wanted, 'faults' | 'warnings'> {
   readonly recorded: readonly Claim[]
   /** The number of declared users that are revoked. */
   readonly lockouts: number
+  /** The number of rights that links add to complete lists. */
+  readonly copies: number
   /** The other owners of items that the resources declare. */
   readonly rivals: readonly string[]
   /** The keys of the items whose changes were refused. */
@@ -126,12 +130,14 @@ export async function makePlan(
     possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
   const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
   warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
-  warnings.push(...oldTokens(wanted.items, recorded), ...copiedGrants(seen.copies, wanted.lists))
+  const copies = copiedGrants(seen.copies, wanted)
+  warnings.push(...oldTokens(wanted.items, recorded), ...copies)
   const isReleased = releasesOf(declaration, options)
   return {
     ...difference,
     claims: difference.claims.filter((one) => !isReleased(one)),
     lockouts: lockouts.length,
+    copies: copies.length,
     stages,
     changes: stages.flat(),
     faults,
@@ -246,9 +252,18 @@ function refuseTrespasses(
   }
 }
 
-/** Warns of the rights that a link adds to a complete list. */
-function copiedGrants(copies: readonly State[], lists: Wanted['lists']): Fault[] {
+/** Warns of the rights that a link adds to a complete list. A narrowed rule of it adds none. */
+function copiedGrants(copies: readonly State[], { items, lists }: Declaration['wanted']): Fault[] {
+  const ruleOf = (acl: Acl): string =>
+    aclKey({ ...acl, resourceName: '', patternType: PatternType.LITERAL })
+  const declared = items.flatMap(({ type, name }) => (type === 'acl' ? aclOf(name) : []))
+  const wide = Map.groupBy(
+    declared.filter((acl) => prefixOf(acl) !== null),
+    ruleOf,
+  )
   return copies.filter(isGrant).flatMap((state) => {
+    const copy = aclOf(state.name)
+    if (wide.get(ruleOf(copy))?.some((acl) => covers(acl, copy.resourceName))) return []
     const resource = lists.get(listsOf(state)[0])
     const message = 'it stays, because a link copies it; revoke it in the source'
     return resource ? faultOf({ ...state, resource, edits: [] }, message) : []

@@ -42,6 +42,15 @@ const push = (name: string, rest = {}) =>
     secrets: [{ file: stage.path('key') }],
     ...rest,
   })
+function linkOf(name: string, rest: object): string {
+  const file = (key: string) => ({ file: east.path(`secure/admin/${key}`) })
+  return resource('Link', name, {
+    from: [`127.0.0.1:${east.port}`],
+    tls: { ca: file('ca.crt') },
+    login: { user: 'admin', password: file('password') },
+    ...rest,
+  })
+}
 
 beforeAll(async () => {
   sink = await startSink()
@@ -141,7 +150,33 @@ test('a gateway that cannot name its cluster gets a warning', async () => {
   spy.mockImplementation(function (this: Transport, path, options) {
     return json.call(this, path.replace(/^\/(brokers|schemas\/origins)/, '/absent'), options)
   })
-  expect(await apply([schema('unproven')])).toContain('cannot name its cluster')
+  for (const flags of ['', '--check'])
+    expect.soft(await apply([schema('unproven')], flags)).toContain('cannot name its cluster')
+  expect.soft(await apply([], '--prune --dry-run')).toContain('cannot name its cluster')
+  expect((await stage.run('export')).err).toMatch(/^warning: [^\n]*cannot name its cluster.*\n$/)
+})
+
+test('an export names the rules and the metadata that it lacks', async () => {
+  const ruleSet = { domainRules: [{ name: 'a', kind: 'TRANSFORM', mode: 'WRITE', type: 'CEL' }] }
+  const metadata = { properties: { owner: 'shop' } }
+  await registry('POST /subjects/ruled/versions', { schema: '"int"', ruleSet, metadata })
+  const { err } = await stage.run('export')
+  expect(err).toBe('warning: schema ruled lacks its metadata and ruleSet\n')
+})
+
+test('an export tells a user who may not see everything', async () => {
+  await stage.ok('user create partial --save-password ~/partial')
+  await stage.ok('acl grant partial --operation all --cluster')
+  const { err } = await stage.run('export --user partial --password-file ~/partial')
+  expect(err).toContain('only those that you may describe')
+})
+
+test('a table becomes durable again when its file drops the weaker settings', async () => {
+  const table = (config = {}) => [resource('Table', 'weak', { partitions: 1, config })]
+  await apply(table({ 'ack.after': 'memory', 'unclean.leader.election.enable': true }))
+  await apply(table(), '--check', 3)
+  expect(await apply(table())).toMatch(/memory -> fsync\n.*true -> false/)
+  await apply(table(), '--check')
 })
 
 test('a push outlasts the failure of its successor', async () => {
@@ -185,6 +220,33 @@ test("an export carries no consent to a rebuild's losses", async () => {
   expect(await stage.ok('export --only topic')).not.toContain('rebuild')
 })
 
+test('a run tells of each right that a link brings back', async () => {
+  const [read, write] = [rule('copied', 'Read'), rule('copied', 'Write')]
+  const wide = { resource: { type: 'topic', name: 'cop', patternType: 'prefix' } }
+  const user = (...acls: object[]) => resource('User', 'copier', { acls })
+  const guest = (...acls: object[]) => resource('Acl', 'guest', { principal: 'guest', acls })
+  const acls = [write, { ...wide, operations: ['Read'] }]
+  await apply([topic('copied'), user(...acls), guest(read)], '', 0, east)
+  await apply([user(...acls), guest(read)])
+  const link = linkOf('rights', { topics: ['copied'], acls: true })
+  await apply([link, user(...acls), guest(read)])
+  const lists = (pattern: RegExp) =>
+    expect.poll(() => stage.ok('acl list'), PATIENT).toMatch(pattern)
+  // The link narrows the prefix, which gives no more than the files do.
+  await lists(/copier +Allow +Read +Topic +copied/)
+  expect.soft(await apply([link, user(...acls), guest(read)], '--check')).not.toContain('warning')
+  const less = [link, user(...acls.slice(1)), guest()]
+  const told = await apply(less)
+  for (const name of ['copier Write', 'guest Read'])
+    expect.soft(told).toMatch(new RegExp(`warning: .*${name} .* a link will bring it back`))
+  await lists(/copier +Allow +Write/)
+  expect(await apply(less, '--check', 3)).toContain('gives more access than the files')
+  await stage.ok('apply - --check', {
+    input: [await stage.ok('export --only user,acl,member,link')],
+  })
+  await stage.ok('link delete rights --yes')
+})
+
 test('files lose no record of a mirror, and report a link that does not copy', async () => {
   const sent = push('sent', { from: 'end' })
   const home = [topic('sent', { 'retention.ms': 3_600_000 }), sent]
@@ -193,12 +255,7 @@ test('files lose no record of a mirror, and report a link that does not copy', a
   await expect.poll(() => sink.calls.length, PATIENT).toBe(1)
   await east.ok('push pause sent')
   await east.ok('produce sent', { input: ['pending\n'] })
-  const file = (name: string) => ({ file: east.path(`secure/admin/${name}`) })
-  const link = resource('Link', 'dr', {
-    from: [`127.0.0.1:${east.port}`],
-    tls: { ca: file('ca.crt') },
-    login: { user: 'admin', password: file('password') },
-  })
+  const link = linkOf('dr', { topics: ['sent', 'twin'] })
   await apply([link, topic('twin')])
   const status = async () => (await stage.run('link status dr')).out
   await expect.poll(status, PATIENT).toContain('(1 following)')

@@ -111,6 +111,12 @@ export const acls: Driver = {
       const { filterResults } = reached(run, batch, response)
       return filterResults.map((one) => one.matchingAcls.find((acl) => acl.errorCode) ?? one)
     })
+    if (removed.length === 0) return
+    const copies = await readCopies(run.client)
+    const returning = new Set(copies.sourced ?? copies.acls)
+    for (const change of removed)
+      if (returning.has(change.name))
+        run.warn?.(change, 'a link will bring it back; remove it in the source too')
   },
 }
 

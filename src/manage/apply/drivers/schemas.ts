@@ -19,6 +19,8 @@ interface Version {
   readonly schemaType?: string
   readonly references?: References
   readonly departures?: number
+  readonly metadata?: object | null
+  readonly ruleSet?: object | null
 }
 
 const UNPROVEN = 'this gateway cannot name its cluster; make sure that --url is right'
@@ -137,7 +139,7 @@ export const schemas: Driver = {
       const all = wanted === null ? await call<string[]>('GET /subjects') : [...wanted.keys()]
       // An older claim may spell a declared subject with its default context.
       const names = all.filter((name) => name === qualified('', name))
-      await isSameCluster(cluster.client, call, names[0])
+      if (!(await isSameCluster(cluster.client, call, names[0]))) await cluster.onDoubt?.(UNPROVEN)
       const subjects = new Map(names.map((name) => [name, wanted?.get(name)?.fields]))
       const changing = new Set<string>()
       const states: State[] = []
@@ -163,15 +165,14 @@ export const schemas: Driver = {
             ? `this is version ${known.version}, and the latest is ${latest.version}; ` +
               'to return to it, delete the later versions'
             : undefined
-        states.push({ type: 'schema', name, id: await idOf(call, name, latest), fields, warning })
+        const extras = (['metadata', 'ruleSet'] as const).filter((part) => latest[part])
+        const id = await idOf(call, name, latest)
+        states.push({ type: 'schema', name, id, fields, extras, warning })
       }
       return states
     }),
 
   async check(run, changes) {
-    const [first] = changes
-    if (first && !(await run.http((call) => isSameCluster(run.client, call, first.name))))
-      run.warn?.(first, UNPROVEN)
     const due = changes.filter(addsVersion)
     const changing = new Set(due.map(({ name }) => name))
     await sendEach(run, due, async (call, change) => {

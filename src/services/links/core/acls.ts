@@ -46,7 +46,7 @@ export const prefixOf = ({ patternType, resourceName: name }: Acl): string | nul
   patternType === PatternType.PREFIXED ? name : name === WILDCARD ? '' : null
 
 /** As in the authorizer, an ALLOW reaches holds, pushes and dead jobs only by their prefix. */
-const covers = (acl: Acl, name: string): boolean => {
+export const covers = (acl: Acl, name: string): boolean => {
   const prefix = prefixOf(acl)
   if (acl.permission === Permission.ALLOW && acl.resourceType === ResourceType.TOPIC) {
     const guard = name.startsWith(DEAD_JOBS_PREFIX)

@@ -152,5 +152,7 @@ export interface LinkRequest {
 export interface Copies {
   /** Each as its `aclKey`. */
   readonly acls: readonly string[]
+  /** The ACLs that a link would copy if they were missing. Older brokers name none. */
+  readonly sourced?: readonly string[]
   readonly settings: readonly (readonly [topic: string, names: readonly string[]])[]
 }

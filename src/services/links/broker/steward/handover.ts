@@ -84,13 +84,17 @@ export function copiesIn({ member, notebook }: Pick<StewardDeps, 'member' | 'not
   const acls = links.flatMap(
     ({ name, options }) => (options.acls && notebook.read('acls', name)) || [],
   )
+  const sourced = links.flatMap(({ name, options }) => {
+    const last = options.acls ? notebook.read('seen', name) : null
+    return last ? [...last.seen, ...last.narrowed] : []
+  })
   const settings = links
     .flatMap(({ name }) => copiesOf(image, name))
     .map(({ topic, role }) => {
       const own = ownOf(topic.configs, role)
       return [topic.name, Object.keys(role.followed).filter((name) => !own.includes(name))] as const
     })
-  return { acls: acls.map(aclKey), settings }
+  return { acls: acls.map(aclKey), sourced: sourced.map(aclKey), settings }
 }
 
 /** Lists the ACLs and the revocations that follow these links. */
