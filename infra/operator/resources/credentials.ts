@@ -194,7 +194,8 @@ async function belongsTo(home: Home, secret: KubeObject, object: Reported, user:
 async function revocationOf(home: Home, resource: User, secret: KubeObject | null) {
   const { user, method } = loginOf(resource)
   const { authentication = 'external' } = resource.spec
-  const name = authentication === 'external' ? user : await home.certificateUser(user)
+  const [name] =
+    authentication === 'external' ? ([user] as const) : await home.certificateUser(user)
   const subject = userPrincipal(name)
   if (home.revoked.has(subject)) return revokedText(subject)
   if (method === 'certificate' && home.barred.has(certificatesOf(subject)))
@@ -228,7 +229,7 @@ async function secretOf(home: Home, object: Reported, resource: User, old: KubeO
 
 /** Warns if a certificate replaces one that has gone with its Secret, and still works. */
 async function cautionOf(home: Home, user: string, secret: KubeObject | null) {
-  if (leafOf(secret) !== null || !home.certified.has(await home.certificateUser(user))) return
+  if (leafOf(secret) !== null || !home.certified.has((await home.certificateUser(user))[0])) return
   const remedy = "end a leaked one with 'stratalog secure revoke' and its key from the audit log"
   return `earlier certificates of ${user} still work, unless their keys are revoked; ${remedy}`
 }

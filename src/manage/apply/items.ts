@@ -83,8 +83,8 @@ export interface Wanted {
   readonly warnings: Fault[]
 }
 
-/** Returns the user that the brokers see in a certificate with this common name. */
-export type CertificateUser = (commonName: string) => Promise<string>
+/** Returns the user that brokers see in a certificate, and then those of listeners' own rules. */
+export type CertificateUser = (commonName: string) => Promise<readonly [string, ...string[]]>
 
 type Config = NonNullable<Spec<'Topic'>['config']>
 
@@ -152,11 +152,13 @@ class Translator {
         return this.#push(spec.pushName ?? name, spec)
       case 'User': {
         const { userName = name, authentication = 'password' } = spec
-        const user = authentication === 'certificate' ? await certificateUser(userName) : userName
+        const [user, ...aliases] =
+          authentication === 'certificate' ? await certificateUser(userName) : ([userName] as const)
         if (authentication === 'certificate' && /(?<!\\)[+<>#;"]/.test(userName))
           this.#note('warnings', [], 'in the name of a certificate, put a backslash before +<>#;"')
         this.#rights(user, spec, ['acls'])
         this.#login(user, authentication, spec.revoked)
+        this.#aliases(aliases, spec.revoked)
         // A mapping rule may make either name of a longer subject.
         if (spec.revoked && user !== userName) this.#login(userName, 'external', true)
         if (spec.revoked) return
@@ -165,7 +167,8 @@ class Translator {
       case 'KafkaUser': {
         const { authentication, authorization, quotas } = spec
         const method = authentication ? STRIMZI_METHODS[authentication.type] : 'external'
-        const user = method === 'certificate' ? await certificateUser(name) : name
+        const [user, ...aliases] =
+          method === 'certificate' ? await certificateUser(name) : ([name] as const)
         if (quotas?.controllerMutationRate !== undefined)
           this.#note('warnings', ['quotas', 'controllerMutationRate'], 'this quota is not enforced')
         this.#rights(user, { acls: authorization?.acls ?? [], quotas }, ['authorization', 'acls'])
@@ -175,6 +178,7 @@ class Translator {
           this.#imply('quota', JSON.stringify({ user: form }))
         }
         this.#login(user, method)
+        this.#aliases(aliases)
         const path = ['authentication', 'password']
         return this.#password(name, method, authentication?.password?.valueFrom, path)
       }
@@ -328,6 +332,15 @@ class Translator {
     const defaults = { revoked: null, ...(method !== 'certificate' && { certificates: null }) }
     const path = isRevoked ? ['revoked'] : []
     this.#add('login', user, () => path, { method, defaults, fields: isRevoked ? REVOKED : {} })
+  }
+
+  /** A certificate must end under each of its names. */
+  #aliases(users: readonly string[], isRevoked = false): void {
+    for (const user of users) {
+      this.#login(user, 'certificate', isRevoked)
+      const text = `a listener's mapping rules let it also log in as ${user}, without these rules`
+      this.#note('warnings', [], isRevoked ? null : text)
+    }
   }
 
   async #password(

@@ -95,3 +95,17 @@ test.each([
 test("a certificate's subject may have commas", async () => {
   expect(await apply([resource('Role', name, { members: ['CN=ann,O=shop'] })])).toBe('')
 })
+
+test('a prune ends the certificates of a user under the name that one listener gives', async () => {
+  await stage.start({
+    'listener.name.ssl.ssl.principal.mapping.rules': 'RULE:^CN=(.*)$/$1/U',
+    'listener.name.http.ssl.principal.mapping.rules': 'RULE:^CN=.*$/everyone/',
+  })
+  await stage.ok(`secure client ${name} --dir ~/secure`)
+  const logIn = () => stage.run(`topic list --profile ~/secure/clients/${name}/profile.yaml`)
+  expect.soft(await apply([user('certificate')])).toContain(`also log in as ${name.toUpperCase()}`)
+  expect((await logIn()).code).toBe(0)
+  await apply([], '--prune --yes')
+  expect((await logIn()).code).not.toBe(0)
+  expect(await stage.ok('user revoked')).not.toContain('everyone')
+})

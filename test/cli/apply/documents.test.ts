@@ -22,7 +22,7 @@ async function read(text: string) {
   const wanted = await wantedBy(
     resources,
     { text: fixed, secret: fixed, newPassword: fixed },
-    fixed,
+    async () => [await fixed()],
   )
   const items = wanted.items.map(({ type, name, fields }) => ({ type, name, fields }))
   return { items, faults: [...faults, ...wanted.faults].map(faultText).join('\n') }

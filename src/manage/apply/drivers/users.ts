@@ -33,7 +33,13 @@ export function certificateUsers(client: Client): CertificateUser {
     settings ??= await brokerSettings(client)
     const rules = settings.find(({ name }) => name === MAPPING)?.value ?? 'DEFAULT'
     const subject = `CN=${commonName}`
-    return principalMapper(rules)(subject) ?? subject
+    const user = principalMapper(rules)(subject) ?? subject
+    const others = settings
+      .filter(({ name }) => name.endsWith(`.${MAPPING}`))
+      .map(({ value }) => principalMapper(value ?? ''))
+      // A name that other certificates get too must not end with this user.
+      .flatMap((map) => (map(subject) === map(`${subject}x`) ? [] : (map(subject) ?? [])))
+    return [user, ...new Set(others.filter((other) => other !== user))]
   }
 }
 
