@@ -220,8 +220,9 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
       ? { why: 'see the status of the Stratalog', isExcess: true }
       : {}
   const other = all.find((claim) => !run.covers(claim))
-  // A paused list does not hold the rule of another resource.
-  const isListed = !named.some(({ parent }) => parent.startsWith('Acl/'))
+  // A paused list does not hold the rule of another resource, and yields to an active one.
+  const isListed =
+    !run.lists.has(lists[0]) && !named.some(({ parent }) => parent.startsWith('Acl/'))
   const isPaused = run.paused.has(keyOf(state)) || (isListed && run.paused.has(`list ${lists[0]}`))
   if (isPaused || (other && run.isSibling?.(other)))
     return claims.length > 0 ? { claims, why: 'a resource outside this run declares it' } : {}

@@ -181,8 +181,12 @@ async function declare(
   }
   const unused = all.filter((one) => !isUsable(one))
   const frozen = Map.groupBy(unused, parentOf)
-  const freezerOf = (claim: Claim): Resource | undefined => parentIn(frozen, claim)
-  return { declared, used: all.filter(isUsable), wanted, pausedItems, freezerOf }
+  const used = all.filter(isUsable)
+  const sound = Map.groupBy(used, parentOf)
+  // A User and a KafkaUser of one name are one parent, and neither may freeze the other's claims.
+  const freezerOf = (claim: Claim): Resource | undefined =>
+    parentIn(sound, claim)?.origin.owner === claim.owner ? undefined : parentIn(frozen, claim)
+  return { declared, used, wanted, pausedItems, freezerOf }
 }
 
 /** Returns null for a client that manages no access and has no rights on the ledger. */

@@ -109,3 +109,15 @@ test('a prune ends the certificates of a user under the name that one listener g
   expect((await logIn()).code).not.toBe(0)
   expect(await stage.ok('user revoked')).not.toContain('everyone')
 })
+
+test("a user loses a rule beside a paused namesake of Strimzi's kind", async () => {
+  const annotations = { 'strimzi.io/pause-reconciliation': 'true' }
+  const files = (...operations: string[]): string[] => [
+    resource('KafkaUser', name, {}, { annotations }),
+    user('external', { acls: [rule('beside', ...operations)] }),
+  ]
+  await apply(files('Read', 'Write'))
+  await apply(files('Read'), '--check', 3)
+  await apply(files('Read'))
+  expect(await stage.ok('acl list')).not.toMatch(/Write .*beside/)
+})

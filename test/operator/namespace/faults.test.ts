@@ -1,6 +1,7 @@
 // One resource fails, and the same pass still creates, changes and revokes for all others.
 import { expect, test, vi } from 'vitest'
 import { ApiError } from '../../../infra/operator/kube.ts'
+import { must } from '../../../src/base/assert.ts'
 import { DRIVERS } from '../../../src/manage/apply/drivers/all.ts'
 import { isDeny } from '../../../src/manage/apply/drivers/rights.ts'
 import type { Type } from '../../../src/manage/apply/model.ts'
@@ -138,4 +139,22 @@ test('a subject is deleted with its resource under either of its names', async (
   await kube.delete(schema)
   await pass()
   expect(await stage.ok('export --only schema')).not.toContain('spelt')
+})
+
+test.each([
+  ['faulty', {}],
+  ['paused', { 'strimzi.io/pause-reconciliation': 'true' }],
+  ['unmanaged', { 'strimzi.io/managed': 'false' }],
+])("a user loses its rules beside a %s namesake of Strimzi's kind", async (name, annotations) => {
+  const spec = (...acls: object[]) => ({ authentication: 'external', acls })
+  const row = new RegExp(`User:${name} .* (\\w+) +Topic`, 'g')
+  const rights = async () => [...(await stage.ok('acl list')).matchAll(row)].map((one) => one[1])
+  await create('User', name, spec(rule('a', 'Read', 'Write')))
+  await pass()
+  await create('KafkaUser', name, {}, { annotations })
+  await pass()
+  await kube.patch(must(await get('User', name), 'It exists'), { spec: spec(rule('a', 'Read')) })
+  await pass()
+  expect(await verdict('User', name)).toBe('Ready: In sync')
+  expect(await rights()).toEqual(['Read'])
 })
