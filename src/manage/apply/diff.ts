@@ -222,7 +222,8 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
   const other = all.find((claim) => !run.covers(claim))
   // A paused list does not hold the rule of another resource, and yields to an active one.
   const isListed =
-    !run.lists.has(lists[0]) && !named.some(({ parent }) => parent.startsWith('Acl/'))
+    !run.lists.has(lists[0]) &&
+    !named.some((claim) => claim.parent.startsWith('Acl/') || parentIn(run.parents, claim))
   const isPaused = run.paused.has(keyOf(state)) || (isListed && run.paused.has(`list ${lists[0]}`))
   if (isPaused || (other && run.isSibling?.(other)))
     return claims.length > 0 ? { claims, why: 'a resource outside this run declares it' } : {}

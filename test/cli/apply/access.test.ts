@@ -121,3 +121,11 @@ test("a user loses a rule beside a paused namesake of Strimzi's kind", async () 
   await apply(files('Read'))
   expect(await stage.ok('acl list')).not.toMatch(/Write .*beside/)
 })
+
+test('a rule leaves with its list, although a paused resource lists the role too', async () => {
+  const annotations = { 'stratalog.io/paused': 'true' }
+  const paused = resource('Role', 'old', { roleName: name, acls: [] }, { annotations })
+  await apply([paused, resource('Role', name, { acls: [rule('listed', 'Read')] })])
+  await apply([paused, resource('Role', name)])
+  expect(await stage.ok('acl list')).not.toContain('listed')
+})
