@@ -51,8 +51,8 @@ const textOf = (fault: Fault): string =>
 function dataOf({ spec, metadata }: Reported): unknown {
   const fields = (spec ?? {}) as Record<string, unknown>
   const { topicName, tableName, subject, linkName, pushName } = fields
-  if (typeof subject === 'string') return qualified('', subject)
-  return topicName ?? tableName ?? linkName ?? pushName ?? metadata.name
+  const plain = typeof subject === 'string' ? qualified('', subject) : subject
+  return topicName ?? tableName ?? plain ?? linkName ?? pushName ?? metadata.name
 }
 
 /** Returns the deleted resources whose data another one names, even a faulty or paused one. */
