@@ -78,11 +78,12 @@ const isPinned = (field: string, state: State | undefined): boolean =>
 /** Whether an edit writes the item's secret. */
 export const isSecret = ({ field }: Edit): boolean => field === SECRET_FIELD
 
-function editsOf({ fields, defaults = {} }: Item, state: State | undefined): Edit[] {
-  return Object.keys({ ...defaults, ...fields, ...state?.fields }).flatMap((field) => {
+function editsOf({ fields, defaults = {}, presets }: Item, state: State | undefined): Edit[] {
+  return Object.keys({ ...defaults, ...presets, ...fields, ...state?.fields }).flatMap((field) => {
     const from = state?.fields[field]
     const unstated = state === undefined ? (defaults[field] ?? undefined) : from
-    const to = fields[field] ?? (field in defaults || isPinned(field, state) ? unstated : undefined)
+    const preset = state === undefined || from !== undefined ? presets?.[field] : undefined
+    const to = fields[field] ?? (field in defaults || isPinned(field, state) ? unstated : preset)
     return comparable(field, from) === comparable(field, to) ? [] : { field, from, to }
   })
 }
@@ -120,7 +121,8 @@ function diffDeclared(
     if (leavesCertificate(method, own, state)) edits.push(NO_CERTIFICATES)
     // A group or a quota exists only through its fields.
     const isNew = state === undefined && (edits.length > 0 || !/group|quota/.test(type))
-    if (isNew || edits.length > 0) changes.set(key, { type, name, item, state, resource, edits })
+    if (isNew || edits.length > 0)
+      changes.set(key, { type, name, item, state, resource, edits, twin: changes.get(key) })
     const fits = type === 'topic' ? observed.unwritten.has(key) : edits.every(isSecret)
     const presumed = fits ? state?.id : undefined
     // A user is its name, whoever has set its password.
@@ -218,8 +220,10 @@ function fateOf(state: State, all: readonly Claim[], run: Situation): Fate {
       ? { why: 'see the status of the Stratalog', isExcess: true }
       : {}
   const other = all.find((claim) => !run.covers(claim))
-  // A paused list does not hold the rule of another resource.
-  const isListed = !named.some(({ parent }) => parent.startsWith('Acl/'))
+  // A paused list does not hold the rule of another resource, and yields to an active one.
+  const isListed =
+    !run.lists.has(lists[0]) &&
+    !named.some((claim) => claim.parent.startsWith('Acl/') || parentIn(run.parents, claim))
   const isPaused = run.paused.has(keyOf(state)) || (isListed && run.paused.has(`list ${lists[0]}`))
   if (isPaused || (other && run.isSibling?.(other)))
     return claims.length > 0 ? { claims, why: 'a resource outside this run declares it' } : {}

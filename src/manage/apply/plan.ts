@@ -3,10 +3,12 @@
 import { ErrorCode } from '../../base/error-codes.ts'
 import { KafkaError } from '../../base/errors.ts'
 import { LEDGER_TOPIC } from '../../cluster/topic-name.ts'
+import { aclKey, PatternType, type Acl } from '../../security/acl/acl.ts'
+import { covers, prefixOf } from '../../services/links/core/acls.ts'
 import { ACCESS, diff, isGrant, type Difference, type Observed, type Policy } from './diff.ts'
 import { driverOf, faultOf } from './drivers/all.ts'
 import { lockedOut, oldCertificates, oldTokens } from './drivers/logins.ts'
-import { isDeny, listsOf } from './drivers/rights.ts'
+import { aclOf, isDeny, listsOf } from './drivers/rights.ts'
 import { allowsEveryone, certificateUsers } from './drivers/users.ts'
 import { wantedBy, type Wanted } from './items.ts'
 import { readLedger, type Ledger } from './ledger.ts'
@@ -55,6 +57,8 @@ export interface Plan extends Difference, Pick<Wanted, 'faults' | 'warnings'> {
   readonly recorded: readonly Claim[]
   /** The number of declared users that are revoked. */
   readonly lockouts: number
+  /** The number of rights that links add to complete lists. */
+  readonly copies: number
   /** The other owners of items that the resources declare. */
   readonly rivals: readonly string[]
   /** The keys of the items whose changes were refused. */
@@ -74,13 +78,14 @@ interface Declaration {
   readonly freezerOf: (claim: Claim) => Resource | undefined
 }
 
-/** Compares resources with the cluster. Throws if the cluster cannot be read. */
+/** Compares resources with the cluster. Throws if it cannot be read. `known` adds faults. */
 export async function makePlan(
   cluster: Cluster,
   all: readonly Resource[],
   options: Options,
+  known: readonly Fault[] = [],
 ): Promise<Plan> {
-  const declaration = await declare(cluster, all, options)
+  const declaration = await declare(cluster, all, options, known)
   const { declared, used, wanted } = declaration
   const { faults, warnings } = declared
   const ledger = await ledgerOf(cluster, declared, options)
@@ -115,6 +120,9 @@ export async function makePlan(
   const isUsable = usableDespite(faults)
   for (const change of changes)
     if (change.resource !== undefined && !isUsable(change.resource)) refused.add(keyOf(change))
+  // The operator goes on with the sound resources, and none may lack an item that it shares.
+  if (options.owns && wanted.items.some((x) => refused.has(keyOf(x)) && isUsable(x.resource)))
+    return makePlan(cluster, all, options, faults)
 
   const possible = changes.filter((change) => !refused.has(keyOf(change)))
   const states = [...seen.states.values()]
@@ -122,12 +130,14 @@ export async function makePlan(
     possible.some(({ type }) => type === 'acl') && (await allowsEveryone(cluster.client))
   const stages = stagesOf(possible, states, await callerOf(cluster), isOpen)
   warnings.push(...lockouts, ...oldCertificates(possible, states, recorded))
-  warnings.push(...oldTokens(wanted.items, recorded), ...copiedGrants(seen.copies, wanted.lists))
+  const copies = copiedGrants(seen.copies, wanted)
+  warnings.push(...oldTokens(wanted.items, recorded), ...copies)
   const isReleased = releasesOf(declaration, options)
   return {
     ...difference,
     claims: difference.claims.filter((one) => !isReleased(one)),
     lockouts: lockouts.length,
+    copies: copies.length,
     stages,
     changes: stages.flat(),
     faults,
@@ -155,10 +165,12 @@ async function declare(
   cluster: Cluster,
   all: readonly Resource[],
   options: Options,
+  known: readonly Fault[],
 ): Promise<Declaration> {
   const active = all.filter(({ metadata }) => !isPaused(metadata))
   const paused = all.filter(({ metadata }) => isPaused(metadata))
   const declared = await translate(cluster, active, options)
+  declared.faults.push(...known)
   const { items: pausedItems } = await translate(cluster, paused, options)
   const isUsable = usableDespite(declared.faults)
   const wanted = {
@@ -169,8 +181,12 @@ async function declare(
   }
   const unused = all.filter((one) => !isUsable(one))
   const frozen = Map.groupBy(unused, parentOf)
-  const freezerOf = (claim: Claim): Resource | undefined => parentIn(frozen, claim)
-  return { declared, used: all.filter(isUsable), wanted, pausedItems, freezerOf }
+  const used = all.filter(isUsable)
+  const sound = Map.groupBy(used, parentOf)
+  // A User and a KafkaUser of one name are one parent, and neither may freeze the other's claims.
+  const freezerOf = (claim: Claim): Resource | undefined =>
+    parentIn(sound, claim)?.origin.owner === claim.owner ? undefined : parentIn(frozen, claim)
+  return { declared, used, wanted, pausedItems, freezerOf }
 }
 
 /** Returns null for a client that manages no access and has no rights on the ledger. */
@@ -240,9 +256,18 @@ function refuseTrespasses(
   }
 }
 
-/** Warns of the rights that a link adds to a complete list. */
-function copiedGrants(copies: readonly State[], lists: Wanted['lists']): Fault[] {
+/** Warns of the rights that a link adds to a complete list. A narrowed rule of it adds none. */
+function copiedGrants(copies: readonly State[], { items, lists }: Declaration['wanted']): Fault[] {
+  const ruleOf = (acl: Acl): string =>
+    aclKey({ ...acl, resourceName: '', patternType: PatternType.LITERAL })
+  const declared = items.flatMap(({ type, name }) => (type === 'acl' ? aclOf(name) : []))
+  const wide = Map.groupBy(
+    declared.filter((acl) => prefixOf(acl) !== null),
+    ruleOf,
+  )
   return copies.filter(isGrant).flatMap((state) => {
+    const copy = aclOf(state.name)
+    if (wide.get(ruleOf(copy))?.some((acl) => covers(acl, copy.resourceName))) return []
     const resource = lists.get(listsOf(state)[0])
     const message = 'it stays, because a link copies it; revoke it in the source'
     return resource ? faultOf({ ...state, resource, edits: [] }, message) : []

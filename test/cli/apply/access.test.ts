@@ -95,3 +95,37 @@ test.each([
 test("a certificate's subject may have commas", async () => {
   expect(await apply([resource('Role', name, { members: ['CN=ann,O=shop'] })])).toBe('')
 })
+
+test('a prune ends the certificates of a user under the name that one listener gives', async () => {
+  await stage.start({
+    'listener.name.ssl.ssl.principal.mapping.rules': 'RULE:^CN=(.*)$/$1/U',
+    'listener.name.http.ssl.principal.mapping.rules': 'RULE:^CN=.*$/everyone/',
+  })
+  await stage.ok(`secure client ${name} --dir ~/secure`)
+  const logIn = () => stage.run(`topic list --profile ~/secure/clients/${name}/profile.yaml`)
+  expect.soft(await apply([user('certificate')])).toContain(`also log in as ${name.toUpperCase()}`)
+  expect((await logIn()).code).toBe(0)
+  await apply([], '--prune --yes')
+  expect((await logIn()).code).not.toBe(0)
+  expect(await stage.ok('user revoked')).not.toContain('everyone')
+})
+
+test("a user loses a rule beside a paused namesake of Strimzi's kind", async () => {
+  const annotations = { 'strimzi.io/pause-reconciliation': 'true' }
+  const files = (...operations: string[]): string[] => [
+    resource('KafkaUser', name, {}, { annotations }),
+    user('external', { acls: [rule('beside', ...operations)] }),
+  ]
+  await apply(files('Read', 'Write'))
+  await apply(files('Read'), '--check', 3)
+  await apply(files('Read'))
+  expect(await stage.ok('acl list')).not.toMatch(/Write .*beside/)
+})
+
+test('a rule leaves with its list, although a paused resource lists the role too', async () => {
+  const annotations = { 'stratalog.io/paused': 'true' }
+  const paused = resource('Role', 'old', { roleName: name, acls: [] }, { annotations })
+  await apply([paused, resource('Role', name, { acls: [rule('listed', 'Read')] })])
+  await apply([paused, resource('Role', name)])
+  expect(await stage.ok('acl list')).not.toContain('listed')
+})
