@@ -4,10 +4,11 @@
 // later, so a broker with such topics looks again each day.
 //
 // It also logs the changes that leave records in a store which no broker will erase.
-import type { ConfigMap, TopicImage } from '../../cluster/image.ts'
+import { NO_CONFIGS, type ConfigMap, type TopicImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
 import { storeNamesOf } from '../../config/topic-locks.ts'
+import type { TopicSettings } from '../../config/topic-values.ts'
 import { AT_ONCE, Loop, type LoopDeps } from '../../flow/loop.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { DAY_MS } from '../../tier/cost/classes.ts'
@@ -37,9 +38,11 @@ export class TopicWarnings {
   readonly #deps: TopicWarningsDeps
   readonly #loop: Loop
   readonly #logged = new WeakSet<ConfigMap>()
+  #defaults: TopicSettings
 
   constructor(deps: TopicWarningsDeps) {
     this.#deps = deps
+    this.#defaults = deps.settings.topic(NO_CONFIGS)
     const round = (): Promise<number> => Promise.resolve(this.#log())
     this.#loop = new Loop(deps, { name: 'check the cost of classes', pauseMs: DAY_MS, round })
   }
@@ -48,7 +51,7 @@ export class TopicWarnings {
     this.#loop.start(AT_ONCE)
   }
 
-  applied({ before, image, topicConfigs, removedTopics }: ImageDelta): void {
+  applied({ before, image, topicConfigs, brokerConfigs, removedTopics }: ImageDelta): void {
     const { settings, telemetry, stores } = this.#deps
     for (const { id, name: topic, configs } of removedTopics) {
       for (const store of settings.topic(configs).stores) {
@@ -60,12 +63,13 @@ export class TopicWarnings {
     for (const id of topicConfigs) {
       const [old, topic] = [before.topicById(id), image.topicById(id)]
       if (old === undefined || topic === undefined) continue
-      const [from, to] = [settings.topic(old.configs), settings.topic(topic.configs)]
-      // A leader opens no archive for such a topic while its disk has all records.
-      if (from.isArchiving && !to.isArchiving)
-        telemetry.log('warn', 'a topic is no longer tiered', { topic: topic.name, reason: STOPPED })
-      if (from.isArchiving && from.stores.length > 1 && to.stores.length === 0)
-        telemetry.log('warn', 'a topic is no longer copied', { topic: topic.name, reason: FROZEN })
+      const from = settings.topic(old.configs)
+      if (from.isArchiving) this.#warnOfEnd(topic.name, from, settings.topic(topic.configs))
+    }
+    if (brokerConfigs) {
+      const from = this.#defaults
+      this.#defaults = settings.topic(NO_CONFIGS)
+      this.#warnOfEnd('(each one with the default)', from, this.#defaults)
     }
     if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
   }
@@ -79,6 +83,15 @@ export class TopicWarnings {
     const topic = this.#deps.image().topicByName(name)
     if (topic === undefined) return null
     return [this.#ofCopies(topic), this.#ofCost(topic)].filter(Boolean).join('; ') || null
+  }
+
+  #warnOfEnd(topic: string, from: TopicSettings, to: TopicSettings): void {
+    const { telemetry } = this.#deps
+    // A leader opens no archive for such a topic while its disk has all records.
+    if (from.isArchiving && !to.isArchiving)
+      telemetry.log('warn', 'a topic is no longer tiered', { topic, reason: STOPPED })
+    if (from.stores.length > 1 && to.stores.length === 0)
+      telemetry.log('warn', 'a topic is no longer copied', { topic, reason: FROZEN })
   }
 
   #ofCopies({ configs }: TopicImage): string | null {

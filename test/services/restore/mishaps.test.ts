@@ -759,3 +759,12 @@ test('A broker warns when an empty list of stores ends the copies', () =>
     await alter(cluster, 't', { 'tier.stores': '' })
     expect(cluster.logged('a topic is no longer copied')).toHaveLength(1)
   }))
+
+test('A broker warns when a change of the defaults ends copies or archives', () =>
+  story(FAST, TWO_STORES, async ({ cluster }) => {
+    await alter(cluster, '', { 'remote.storage.enable': 'true', 'tier.stores': 'main,far' })
+    await alter(cluster, '', { 'remote.storage.enable': 'false' })
+    expect(cluster.logged('a topic is no longer tiered')).toHaveLength(1)
+    await alter(cluster, '', { 'tier.stores': null })
+    expect(cluster.logged('a topic is no longer copied')).toHaveLength(1)
+  }))
