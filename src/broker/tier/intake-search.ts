@@ -179,7 +179,8 @@ function reachOf(
 /** Rethrows an error that is worth a wait. Damage or an archive must not hold up the intake. */
 function reasonOf(error: unknown, mayWait: boolean): string {
   if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
-  if (mayWait && isTransient(error) && !isDamage(error)) throw error
+  const isDamaged: boolean = isDamage(error)
+  if (mayWait && isTransient(error) && !isDamaged) throw error
   return error.message
 }
 

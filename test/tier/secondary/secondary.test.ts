@@ -35,7 +35,8 @@ describe('a mirror', () => {
     bed.configure({ stores: ['main', 'cold'] })
     await bed.quiesce()
     expect(segmentsIn(bed.bucket('cold')).length).toBe(4)
-    expect(bed.bucket('main').requests.get - before).toBe(0)
+    // A leader looks once for the damage that an earlier one has found.
+    expect(bed.bucket('main').requests.get - before).toBe(1)
   })
 
   it('copies from the primary if the local file is missing or differs', async () => {
