@@ -136,6 +136,18 @@ describe('a new schema reads old data, or the reason names the field', () => {
     ['PROTOBUF', proto('', 2), proto('required bool a = 1;', 2), "field 'M.a' can be missing"],
     [
       'PROTOBUF',
+      proto('extensions 5; extend M { optional string a = 5; }', 2),
+      proto('extensions 5; extend M { optional double a = 5; }', 2),
+      "field 'M.a' is string in old, but double in new",
+    ],
+    [
+      'PROTOBUF',
+      proto('extensions 5; extend M { optional string a = 5; }', 2),
+      proto('optional string a = 5;', 2),
+      '',
+    ],
+    [
+      'PROTOBUF',
       edition('M a = 1;'),
       edition('M a = 1;', 'option features.message_encoding = DELIMITED;'),
       "field 'M.a' is M in old, but delimited M in new",

@@ -18,9 +18,14 @@ const describe = ({ label, type, typeName }: ProtoField): string =>
   (type === 'group' ? 'delimited ' : '') +
   (typeName || type)
 
-function fieldsOf(schema: ProtoSchema, message: ProtoMessage): ProtoField[] {
-  const file = schema.files.get(message.fullName) as ProtoFile
-  return message.fields.map((field) => withFeatures(field, { schema, file, message }))
+/** Returns the lookup of a message's fields and extensions. */
+function fieldsIn(schema: ProtoSchema): (message: ProtoMessage) => ProtoField[] {
+  const extensions = Map.groupBy(schema.extensions.values(), ({ extendee }) => extendee)
+  return (message) =>
+    [...message.fields, ...(extensions.get(message.fullName) ?? [])].map((field) => {
+      const file = (schema.extenders.get(field) ?? schema.files.get(message.fullName)) as ProtoFile
+      return withFeatures(field, { schema, file, message })
+    })
 }
 
 /** Returns the reasons why `reader` cannot read `writer`. Throws SchemaError beyond the budget. */
@@ -32,6 +37,7 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
     differ('', `has the package '${writer.file.package}'`, `'${reader.file.package}'`)
     return findings.texts
   }
+  const [readFields, writtenFields] = [fieldsIn(reader), fieldsIn(writer)]
   const seen = new Pairs()
   const work: [ProtoMessage, ProtoMessage][] = []
   for (const [name, written] of writer.types) {
@@ -56,13 +62,14 @@ export function compareProtobuf(reader: ProtoSchema, writer: ProtoSchema, sides:
   }
   for (const [to, from] of work) {
     if (!seen.add(to, from)) continue
-    findings.spend(1 + to.fields.length + from.fields.length)
-    const before = new Map(fieldsOf(writer, from).map((field) => [field.number, field]))
+    const fields = readFields(to)
+    const before = new Map(writtenFields(from).map((field) => [field.number, field]))
+    findings.spend(1 + fields.length + before.size)
     /** The first member of each of the reader's oneofs that the writer has. */
     const members = new Map<number, ProtoField>()
     /** The names of the writer's oneofs that the reader has, under whatever name. */
     const kept = new Set(to.oneofs.map(({ name }) => name))
-    for (const read of fieldsOf(reader, to)) {
+    for (const read of fields) {
       const path = pathTo(to.fullName, read.name)
       const written = before.get(read.number)
       before.delete(read.number)
