@@ -29,7 +29,12 @@ test('A restore raises the level that keeps out brokers which cannot regrow', ()
 test.for([
   ['A running', 'services/restore/broker/founding', 'await isSilent(ports, options)', 'true'],
   ['A cluster that archives', 'services/restore/broker/founding', '!before.has(commit)', 'false'],
-  ['Only a store', 'broker/history/history', 'ids.includes(this.#storeId)', 'ids.length > 0'],
+  [
+    'Only a store',
+    'broker/history/history',
+    'ids.includes(metadata.storeIdOf(this.#bucket))',
+    'ids.length > 0',
+  ],
   ['Blank', 'services/restore/declaration', 'regrowthOf(image).has(topicId)', 'false'],
   ['Brokers of', 'peer/handshake', 'own !== other', 'false'],
   ['An unreachable', 'broker/tier/store-sharing', 'bucket.release(error)', 'this.#report(error)'],
