@@ -121,11 +121,22 @@ export class BadDay {
     if (keys.length === 0) return
     const [intact, damaged, key] = [this.#copy(), this.#copy(), pick(this.#prng, keys)]
     damaged[pick(this.#prng, ['lose', 'flip'] as const)](key)
-    const restore = (from: SimBucket) => this.#start(from, this.#newDisk(), { isLatest: true }).done
-    const [, { warnings }] = await Promise.all([restore(intact), restore(damaged)])
+    const restore = (from: SimBucket, acceptsLoss = false) =>
+      this.#start(from, this.#newDisk(), { isLatest: true, acceptsLoss }).done
+    // The loss of a partition's only order object needs consent.
+    const emptied: string[] = []
+    const consent = (error: unknown): Promise<Result> => {
+      const names = /lacks the archives .* for ([^;]+);/.exec(String(error))?.[1]
+      if (names === undefined || !key.startsWith(ORDER_PREFIX)) throw error
+      emptied.push(...names.split(', '))
+      return restore(damaged, true)
+    }
+    const [, { warnings }] = await Promise.all([restore(intact), restore(damaged).catch(consent)])
     const [wanted, found] = await Promise.all([batchesOf(intact), batchesOf(damaged)])
     const held = heldBy(bucket, key)
     for (const [id, { name, base, crc }] of wanted) {
+      if (emptied.includes(name) && !held.has(id))
+        throw new Violation(`INV-101: damage to ${key} has hidden all of ${name}`)
       if (found.get(id)?.crc === crc) continue
       const fault = `INV-101: damage to ${key} costs offset ${base} of ${name}`
       if (!held.has(id)) throw new Violation(`${fault}, which it did not hold`)
