@@ -81,7 +81,7 @@ export const LAKE_COMPACTION: Scenarios = {
       const lake = await begin(cluster, [[1], [2]])
       await cluster.machine(1).stop()
       await lake.put('a', 'b')
-      assert.equal(await lake.status(2), '')
+      assert.equal(await lake.status(2), 'it waits for a leader of partition 0')
       await cluster.sleep(330_000)
       assert.deepEqual(await lake.log(), ['a', 'b'])
       assert.match(await lake.status(2), /^compaction waits for it/)

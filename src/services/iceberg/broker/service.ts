@@ -101,9 +101,10 @@ export class IcebergService {
 
   /** Returns what the readers and the operator of a topic's table must know. */
   notesOf({ id, configs, partitions }: TopicImage): readonly string[] {
-    if ((partitions.get(0)?.leader ?? -1) < 0) return ['it waits for a leader of partition 0']
     const { iceberg, isCompacting } = this.#deps.settings.topic(configs)
-    const { notes = [], lagMs = 0 } = this.#tasks.get(id) ?? {}
+    const { notes: own = [], lagMs = 0 } = this.#tasks.get(id) ?? {}
+    const hasWriter = (partitions.get(0)?.leader ?? -1) >= 0
+    const notes = hasWriter ? own : ['it waits for a leader of partition 0']
     const isLate = lagMs > (iceberg?.commitMs ?? Infinity) + LATE_MS || this.limits.isStalled(id)
     return isCompacting && isLate ? [STALLED, ...notes] : notes
   }
