@@ -70,6 +70,11 @@ export class EpochMonitor {
   /** The high watermark at the last two ticks. A replica that has the older one has caught up. */
   #olderMark = Infinity
   #newerMark = Infinity
+  /** The log's end at the last tick, and the last time at which a copy was not stuck. */
+  #copiedTo = -1
+  #copiedMs = 0
+  /** The promises of the takeover, even those that came after the seal. */
+  #promises: Readonly<Record<number, Promised>> | null = null
   #handover: { readonly change: Change; readonly untilMs: number } | null = null
 
   constructor(replica: Monitored, leader: Leader, lead: Frozen<Leadership>) {
@@ -171,6 +176,7 @@ export class EpochMonitor {
     const isOpen = this.lead.stage === 'open'
     if (isOpen && (highWatermark === core.log.end || highWatermark !== this.#newerMark))
       this.#progressMs = nowMs
+    if (isOpen) this.#promises = null
     this.#olderMark = this.#newerMark
     this.#newerMark = highWatermark
     this.checkReach(nowMs)
@@ -193,10 +199,28 @@ export class EpochMonitor {
       losePatience(core)
     if (elapsedMs >= HOLD_MS) this.#leader.release()
     const { stage, chosen, isLossy } = this.lead
+    if (stage !== 'copying' || core.log.end > this.#copiedTo) this.#copiedMs = elapsedMs
+    this.#copiedTo = core.log.end
     // An operator's consent to a loss applies to this epoch only.
     if (stage !== 'copying' || chosen === null || isLossy || elapsedMs < COPY_MS) return
     const isSlow = chosen.end - core.log.end > COPY_OFFSETS_MAX || host.isUnfit()
     if (isSlow && this.#canLead(chosen.from)) this.#request({ copyset, leader: chosen.from })
+    else if (elapsedMs - this.#copiedMs >= PATIENCE_MS) this.#leaveStuckCopy(chosen.from)
+  }
+
+  /**
+   * The source may be unable to read what this log needs next. A member with a newer log than this
+   * one needs less from it. Leadership moves only to newer logs, so it does not circle.
+   */
+  #leaveStuckCopy(source: number): void {
+    const { core, placement, host } = this.#replica
+    const { copyset, live } = placement
+    const leader = copyset.find((id) => {
+      const promise = this.#promises?.[id]
+      if (id === source || promise === undefined || !live.includes(id)) return false
+      return host.channels.to(id)?.isPeerUnfit === false && comparePositions(promise, core.log) > 0
+    })
+    if (leader !== undefined) this.#request({ copyset, leader })
   }
 
   #canLead(id: number): boolean {
@@ -211,8 +235,10 @@ export class EpochMonitor {
    */
   declines(from: number, promise: Promised): boolean {
     const { core, placement, host } = this.#replica
+    if (promise.epoch !== placement.epoch) return false
+    if (this.lead.stage !== 'open') this.#promises = { ...this.#promises, [from]: promise }
     const isEarly = this.lead.stage === 'sealing' && this.#nowMs - this.#startedMs < PATIENCE_MS
-    if (!isEarly || !this.#isDamaged || promise.epoch !== placement.epoch) return false
+    if (!isEarly || !this.#isDamaged) return false
     // An operator's consent to a loss applies to this epoch only.
     const isBetter = promise.isWhole && placement.acceptsLoss !== 'always' && this.#canLead(from)
     const isFit = host.channels.to(from)?.isPeerUnfit === false

@@ -555,6 +555,12 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'replication/epoch-monitor',
     'if (this.isShortOfMembers) this.#replaceMembers(nowMs)',
   ),
+  'stuck-copy-keeps-leading': bug(
+    'A new leader that cannot copy past damage',
+    'replication/epoch-monitor',
+    'this.#leaveStuckCopy(chosen.from)',
+    ';',
+  ),
   'shrink-before-spare': bug(
     'A spare replaces a dead follower',
     'replication/changes',

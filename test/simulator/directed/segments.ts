@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { must } from '../../../src/base/assert.ts'
 import * as header from '../../../src/record/header.ts'
+import { COPY_BATCHES } from '../../../src/replication/repair/copies.ts'
 import { scenario } from '../../replication/scenario.ts'
 import { damageOf, elect, fill, flip, healed, logOf } from '../../replication/segment-damage.ts'
 import {
@@ -22,6 +23,39 @@ export const SEGMENT_SCENARIOS: Scenarios = {
     assert.equal(await offsetsOn(it, 1), null)
     assert.deepEqual(await healed(it, 1), range(35))
   }),
+
+  'A new leader that cannot copy past damage lets a longer log lead': scenario(
+    { settings, replicas: [3, 2, 1] },
+    async (it, cluster) => {
+      await fill(it, 5)
+      await cluster.machine(2).stop()
+      const values = await fill(it, 35, 5)
+      // Broker 3 has the newest log, so every seal with it chooses that log.
+      must(it.replica(1), 'It is open').receive = () => undefined
+      void it.codeOfProduce(3, ['only on 3']).catch(() => undefined)
+      await cluster.sleep(300)
+      await Promise.all([1, 3].map((id) => cluster.machine(id).stop()))
+      flip(it, 3, 14)
+      await Promise.all([2, 3].map((id) => cluster.machine(id).start()))
+      await cluster.sleep(5000)
+      it.replica(3)?.monitor?.resign()
+      await cluster.until(() => it.replica(2)?.core.state.lead?.chosen?.from === 3)
+      // The purge rule can refuse every copy for a repair. Here the method is unknown instead.
+      const { peers } = cluster.machine(3).broker.member
+      const call = peers.call.bind(peers)
+      peers.call = (method, ...rest) =>
+        call(method.key === COPY_BATCHES.key ? { ...method, key: 99 } : method, ...rest)
+      // By now the watchdog's next seal is far off, and it might hear broker 3 first again.
+      await cluster.sleep(40_000)
+      await cluster.machine(1).start()
+      await cluster.sleep(5000)
+      assert.equal(it.replica(it.metadata.leader)?.core.state.lead?.stage, 'open')
+      await it.produce('next')
+      await it.caughtUp(2)
+      const acknowledged = (await it.values()).filter((value) => value !== 'only on 3')
+      assert.deepEqual(acknowledged, [...values, 'next'])
+    },
+  ),
 
   'A lagging follower waits for a damaged batch until its source returns': scenario(
     { settings },
