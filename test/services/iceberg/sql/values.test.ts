@@ -667,6 +667,14 @@ describe('a format', () => {
     expect(await throughParquet(`SELECT ${value} a`)).toEqual(await lines(`SELECT ${value} a`))
   })
 
+  test('Parquet keeps the sign of a zero among many', async () => {
+    const zero = "(['0.0', '-0.0'][range % 2 + 1])"
+    for (const value of [`${zero}::DOUBLE`, `{b: [${zero}::FLOAT]}`]) {
+      const sql = `SELECT ${value} a FROM range(100)`
+      expect(await throughParquet(sql)).toEqual(await lines(sql))
+    }
+  })
+
   test('Parquet refuses an integer of 39 digits', async () => {
     const sql = `SELECT '1${'0'.repeat(38)}'::HUGEINT`
     expect(await query(sql, 'parquet')).toMatchObject({ code: 1, out: '' })

@@ -10,6 +10,8 @@ import { eachOf, memberOf, structOf } from './types.ts'
 export interface Format {
   /** The options of COPY. */
   readonly options: string
+  /** Further options for a result with floating-point numbers. */
+  readonly floatOptions?: string
   /** Returns the expression that is written for a column. */
   value(sql: string, type: DuckDBType): string
   title?(name: string): string
@@ -87,6 +89,8 @@ export const FORMATS: Readonly<Record<'csv' | 'ndjson' | 'parquet', Format>> = {
   ndjson: { options: 'json', value: (sql, type) => inside(sql, type, jsonValue), lines: jsonLines },
   parquet: {
     options: 'parquet, COMPRESSION zstd',
+    // A dictionary would give 0.0 and -0.0 one entry.
+    floatOptions: 'DICTIONARY_SIZE_LIMIT 0',
     value: (sql, type) => inside(sql, type, parquetValue),
   },
 }
@@ -99,6 +103,14 @@ function tableValue(sql: string, type: string): string {
 
 /** The values of the format `table`. */
 export const TABLE: Pick<Format, 'value'> = { value: (sql, type) => inside(sql, type, tableValue) }
+
+/** Returns the options of COPY for the columns of `prepared`. */
+export function optionsOf(format: Format, prepared: DuckDBPreparedStatement): string {
+  const types = Array.from({ length: prepared.columnCount }, (_, at) => prepared.columnType(at))
+  const { options, floatOptions } = format
+  const isPlain = floatOptions === undefined || !/\b(FLOAT|DOUBLE)\b/.test(types.join())
+  return isPlain ? options : `${options}, ${floatOptions}`
+}
 
 /** Returns the query for a format, or null if `sql` serves. `prepared` has the columns of `sql`. */
 export function selectOf(

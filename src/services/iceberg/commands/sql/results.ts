@@ -6,7 +6,7 @@ import pc from 'picocolors'
 import type { Io } from '../../../../cli/io.ts'
 import { tableLines, type Column } from '../../../../cli/table.ts'
 import { literal, type Engine } from './engine.ts'
-import { FORMATS, NUMBER, TABLE, selectOf, type Format } from './formats.ts'
+import { FORMATS, NUMBER, TABLE, optionsOf, selectOf, type Format } from './formats.ts'
 
 /** The formats of a result. The first is the default. */
 export const RESULT_FORMATS = ['table', 'csv', 'ndjson', 'parquet'] as const
@@ -43,9 +43,9 @@ export const printable = (text: string): string =>
 
 async function printFile(io: Io, engine: Engine, sql: string, format: Format): Promise<void> {
   const path = join(engine.folder, 'result')
-  const select = selectOf(format, await engine.connection.prepare(`FROM (${sql}\n)`), sql)
-  const query = select ?? `FROM (${sql}\n)`
-  const copy = `COPY (${query}) TO ${literal(path)} (FORMAT ${format.options})`
+  const prepared = await engine.connection.prepare(`FROM (${sql}\n)`)
+  const query = selectOf(format, prepared, sql) ?? `FROM (${sql}\n)`
+  const copy = `COPY (${query}) TO ${literal(path)} (FORMAT ${optionsOf(format, prepared)})`
   await withProgress(io, engine, engine.rows(copy))
   if (format.lines === undefined) {
     for await (const chunk of createReadStream(path)) await io.out.write(chunk as Uint8Array)
