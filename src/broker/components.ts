@@ -1,5 +1,6 @@
 // Sizes the log and the Kafka listener from a broker's settings.
 import { MiB } from '../base/units.ts'
+import { accessPolicy } from '../config/security/authorization.ts'
 import type { LogStoreOptions } from '../log/store/log-store.ts'
 import type { ClientQuotas } from '../security/quota/client-quotas.ts'
 import type { Guard } from '../security/acl/guard.ts'
@@ -30,6 +31,9 @@ export function logStoreOptions(options: BrokerOptions): LogStoreOptions {
     diskReserveBytes: values.diskReserveBytes,
     openFilesMax: options.descriptors?.segments ?? Infinity,
     largeCommitBytes: options.largeCommitBytes,
+    // A producer can plant a batch in a value, which a crash may turn into the log's next batch.
+    // Without an authorizer it gains nothing by that, because it is allowed everything.
+    recyclesFiles: !accessPolicy(options.settings.read).isEnabled,
     journal: {
       fileBytes: values.journalFileBytes,
       filesTarget: Math.min(JOURNAL_FILES_TARGET, values.journalFilesMax),

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset } from '../../src/base/units.ts'
+import { SPARE_FILE_NAME } from '../../src/log/recycling/spare-segment.ts'
 import { beginStream } from '../../src/replication/core/sender.ts'
 import { scenario, type Scenario } from './scenario.ts'
 
@@ -191,6 +192,21 @@ test.each([
     expect(await it.values()).toEqual(values)
   })(),
 )
+
+test.each([
+  ['', 1],
+  ['StandardAuthorizer', 0],
+])('With the authorizer "%s", a busy log keeps %i files of deleted segments', (name, count) => {
+  const access = { 'authorizer.class.name': name, 'super.users': 'User:ANONYMOUS' }
+  const settings = { ...SMALL_SEGMENTS, ...access }
+  return scenario({ brokers: 1, replicas: [1], settings, largeCommitBytes: 1 }, async (it) => {
+    await fill(it, 12)
+    const { log } = must(it.replica(1), 'It is open')
+    expect(log.skipsJournal).toBe(true)
+    await log.dropSegmentsBelow(must(log.segments[2], 'It has rolled').base)
+    expect(it.cluster.machine(1).files.list(SPARE_FILE_NAME)).toHaveLength(count)
+  })()
+})
 
 /** Restarts a broker, which empties its caches, with a flipped bit in its first segment. */
 async function damage(it: Scenario, broker: number): Promise<void> {

@@ -104,7 +104,8 @@ export class SegmentCommit {
 
   /** Offers the file of a closed segment that is about to be removed. */
   async recycle(segment: Segment): Promise<void> {
-    if (!this.#isLeaving && segment.sealed !== null) await this.#spare.keep(segment)
+    if (this.#isLeaving || segment.sealed === null || !this.#log.host.recyclesFiles) return
+    await this.#spare.keep(segment)
   }
 
   /** Finishes the commits so far, and then calls `left`. */

@@ -152,6 +152,8 @@ export interface LogHost extends SegmentHost {
   readonly failure: Error | null
   /** A log whose commits average this many bytes skips the journal. */
   readonly largeCommitBytes: number
+  /** Whether such a log may write over the files of its deleted segments. */
+  readonly recyclesFiles: boolean
   readonly cursor: BatchCursor
   /** The segment data that was unsynced at the last clean shutdown. */
   readonly stopFile: StopFrames

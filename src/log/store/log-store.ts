@@ -73,6 +73,8 @@ export interface LogStoreOptions {
   readonly journal: JournalOptions
   /** A log whose commits average this many bytes skips the journal. The default is 128 KiB. */
   readonly largeCommitBytes?: number | undefined
+  /** Whether such a log may write over the files of its deleted segments. The default is true. */
+  readonly recyclesFiles?: boolean
   /** Appends are rejected when free disk space falls below this. */
   readonly diskReserveBytes: number
 }
@@ -105,6 +107,7 @@ export class LogStore implements LogHost {
   readonly diskReader: DiskReader
   readonly cursor: BatchCursor = new BatchCursor()
   readonly largeCommitBytes: number
+  readonly recyclesFiles: boolean
   readonly stopFileThreshold: number
   readonly #readErrors: Counter
   readonly #telemetry: Telemetry
@@ -149,6 +152,7 @@ export class LogStore implements LogHost {
     })
     this.#options = options
     this.largeCommitBytes = options.largeCommitBytes ?? LARGE_COMMIT_BYTES
+    this.recyclesFiles = options.recyclesFiles ?? true
     this.stopFileThreshold = options.stopFileThreshold ?? STOP_FILE_THRESHOLD
     this.#onFailure = onFailure
     this.arena = new Arena(options.cacheBytes)
