@@ -75,6 +75,24 @@ test(
 )
 
 test(
+  'A broker warns of a purged segment of an earlier release, until compaction has rewritten it',
+  scenario({ ...LONE, configs: { ...configs, 'cleanup.policy': 'delete' } }, async (it) => {
+    const unchecked = (): unknown[] => it.cluster.logged('a compacted segment cannot be checked')
+    await it.produce('old')
+    const log = logOf(it, 1)
+    const finish = log.active.finish.bind(log.active)
+    log.active.finish = (state) => finish(state)
+    log.roll()
+    await log.purgeOffset.raise(1)
+    await restartAlone(it, () => 0)
+    expect(unchecked()).toHaveLength(1)
+    await deleteKey(it)
+    await restartAlone(it, () => 0)
+    expect(unchecked()).toHaveLength(1)
+  }),
+)
+
+test(
   'A lone broker refuses to serve an old copy until the operator accepts it',
   scenario({ ...LONE, configs }, async (it, cluster) => {
     expect(await restartAlone(it, await deleteKey(it))).toBe(ErrorCode.KAFKA_STORAGE_ERROR)

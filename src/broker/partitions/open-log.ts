@@ -30,6 +30,9 @@ export async function openLog(
   const reason = 'The file is older than the last purge, and may have deleted keys'
   for (const segment of log.purgeOffset.staleSegments)
     log.reportDamage(segment, isAccepted ? 'recovery' : 'digest', reason)
+  const { length: count, 0: first } = log.purgeOffset.uncheckedSegments
+  if (first !== undefined)
+    deps.telemetry.log('warn', 'a compacted segment cannot be checked', { path: first.path, count })
   return log
 }
 

@@ -313,7 +313,7 @@ export class Tiering {
     registerCosts(telemetry, sources)
     this.classes = () => classUsage(sources)
     const own = { clock, telemetry, settings: this.#settings, background: this.#background }
-    this.warnings = new TopicWarnings({ ...sources, ...own })
+    this.warnings = new TopicWarnings({ ...sources, ...own, member })
     this.warnings.start()
   }
 

@@ -3,22 +3,27 @@
 // of a topic's settings, because Kafka's tools show none. The size of the segments is known only
 // later, so a broker with such topics looks again each day.
 //
-// It also logs the changes that leave records in a store which no broker will erase.
+// It also logs the changes that leave records in a store which no broker will erase. A property
+// remembers the brokers' defaults, because they can also change in a file, between two starts.
+import { OperatingError } from '../../base/errors.ts'
 import { NO_CONFIGS, type ConfigMap, type TopicImage } from '../../cluster/image.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import type { Settings } from '../../config/settings.ts'
 import { storeNamesOf } from '../../config/topic-locks.ts'
 import type { TopicSettings } from '../../config/topic-values.ts'
 import { AT_ONCE, Loop, type LoopDeps } from '../../flow/loop.ts'
+import { ARCHIVE_RETRY } from '../../flow/retry-policies.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { DAY_MS } from '../../tier/cost/classes.ts'
 import { archivedOf, coldWarnings } from '../../tier/cost/warnings.ts'
 import { topicPrefix } from '../../tier/keys.ts'
 import { summaryOf } from '../../tier/manifest/summary.ts'
 import { pricedStores, type CostSources } from './costs.ts'
+import { updateProperty, type TierMember } from './membership.ts'
 
 /** Dependencies of TopicWarnings. */
 export interface TopicWarningsDeps extends LoopDeps, CostSources {
+  readonly member: TierMember
   readonly settings: Settings
   readonly telemetry: Telemetry
 }
@@ -30,6 +35,24 @@ const STOPPED =
   'its archive can keep expired and deleted records, until the topic is tiered again or deleted'
 const FROZEN = 'without tier.stores, its secondary stores get no new records and keep the old ones'
 
+const DEFAULTS_PROPERTY = 'tier.defaults'
+const EACH_DEFAULT = '(each one with the default)'
+
+/** What a topic's settings keep up to date in the stores. */
+interface Upkeep {
+  readonly isArchiving: boolean
+  readonly stores: { readonly length: number }
+}
+
+/** The property's value: 0 or 1 for `isArchiving`, and the number of stores. */
+const encodeUpkeep = ({ isArchiving, stores: { length } }: Upkeep): string | null =>
+  isArchiving || length > 1 ? `${Number(isArchiving)},${length}` : null
+
+function decodeUpkeep(value = ''): Upkeep {
+  const [isArchiving, length = 0] = value.split(',').map(Number)
+  return { isArchiving: isArchiving === 1, stores: { length } }
+}
+
 const isWatched = (topic?: TopicImage): topic is TopicImage =>
   WATCHED.some((name) => topic?.configs.has(name))
 
@@ -38,6 +61,7 @@ export class TopicWarnings {
   readonly #deps: TopicWarningsDeps
   readonly #loop: Loop
   readonly #logged = new WeakSet<ConfigMap>()
+  readonly #remembering: Loop
   #defaults: TopicSettings
 
   constructor(deps: TopicWarningsDeps) {
@@ -45,10 +69,23 @@ export class TopicWarnings {
     this.#defaults = deps.settings.topic(NO_CONFIGS)
     const round = (): Promise<number> => Promise.resolve(this.#log())
     this.#loop = new Loop(deps, { name: 'check the cost of classes', pauseMs: DAY_MS, round })
+    this.#remembering = new Loop(deps, {
+      name: 'remember the defaults of tiering',
+      pauseMs: Infinity,
+      backoff: ARCHIVE_RETRY,
+      round: () =>
+        updateProperty(deps.member, DEFAULTS_PROPERTY, () => encodeUpkeep(this.#defaults)),
+      onFailure: (error) => {
+        if (!(error instanceof OperatingError)) throw error
+      },
+    })
   }
 
   start(): void {
+    const former = decodeUpkeep(this.#deps.image().property(DEFAULTS_PROPERTY))
+    this.#warnOfEnd(EACH_DEFAULT, former, this.#defaults)
     this.#loop.start(AT_ONCE)
+    this.#remembering.start(AT_ONCE)
   }
 
   applied({ before, image, topicConfigs, brokerConfigs, removedTopics }: ImageDelta): void {
@@ -69,13 +106,14 @@ export class TopicWarnings {
     if (brokerConfigs) {
       const from = this.#defaults
       this.#defaults = settings.topic(NO_CONFIGS)
-      this.#warnOfEnd('(each one with the default)', from, this.#defaults)
+      this.#warnOfEnd(EACH_DEFAULT, from, this.#defaults)
+      this.#remembering.wake()
     }
     if (topicConfigs.some((id) => isWatched(image.topicById(id)))) this.#loop.wake()
   }
 
-  close(): Promise<void> {
-    return this.#loop.close()
+  async close(): Promise<void> {
+    await Promise.all([this.#loop.close(), this.#remembering.close()])
   }
 
   /** The warning of a topic, or null. */
@@ -85,7 +123,7 @@ export class TopicWarnings {
     return [this.#ofCopies(topic), this.#ofCost(topic)].filter(Boolean).join('; ') || null
   }
 
-  #warnOfEnd(topic: string, from: TopicSettings, to: TopicSettings): void {
+  #warnOfEnd(topic: string, from: Upkeep, to: Upkeep): void {
     const { telemetry } = this.#deps
     // A leader opens no archive for such a topic while its disk has all records.
     if (from.isArchiving && !to.isArchiving)

@@ -114,6 +114,18 @@ export class PurgeOffset {
     })
   }
 
+  /** The files of release 0.3.0 or older that would be old copies without a sign of it. */
+  get uncheckedSegments(): Segment[] {
+    const { segments } = this.#log
+    const end = Math.max(this.#value, segments.findLast((one) => one.isCompacted)?.end ?? 0)
+    const stale = this.staleSegments
+    return segments.filter((segment) => {
+      const footer = segment.sealed?.footer
+      if (footer === undefined || segment.base >= end || stale.includes(segment)) return false
+      return footer.purgeLimit < 0 && footer.sections.length > 0
+    })
+  }
+
   /** Durably raises the offset. Call it before each compacted segment enters the log. */
   async raise(to: number): Promise<void> {
     if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))

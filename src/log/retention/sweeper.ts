@@ -55,6 +55,9 @@ const SEGMENTS_PER_SLICE = 32
 /** Pause between two slices, mainly to limit disk load. */
 const PAUSE_MS = 20
 
+/** Interval between a partition's warnings of evicted producers. */
+const REPORT_MS = 86_400_000
+
 const REASONS: readonly RetentionReason[] = ['start', 'size', 'time']
 const EVENTS = {
   logStart: 'segments deleted by retention',
@@ -68,6 +71,7 @@ export class RetentionSweeper {
   readonly #time = new TrustedTime()
   #round: readonly SweptPartition[] = []
   #next = 0
+  readonly #reportedMs = new WeakMap<PartitionLog, number>()
   readonly #deletedSegments: Readonly<Record<RetentionReason, Counter>>
   readonly #deletedBytes: Readonly<Record<RetentionReason, Counter>>
   readonly #expiredProducers: Counter
@@ -166,6 +170,7 @@ export class RetentionSweeper {
       this.#time.nowFor(log.settings.producerExpirationMs),
     )
     if (partition.isFollower === true) return 0
+    this.#reportEvictions(log)
     if (partition.archive !== null)
       return this.#sweepArchived(partition, partition.archive, countMax)
     const plan = planRetention(log.segments, log.settings, {
@@ -181,6 +186,20 @@ export class RetentionSweeper {
       to > log.logStart ? partition.advance(to) : log.dropSegmentsBelow(to),
     )
     return plan.count
+  }
+
+  /** The retry of an evicted producer looks new, and only its sender could know better. */
+  #reportEvictions(log: PartitionLog): void {
+    const { producers } = log.state
+    const afterMs = producers.evictedAfterMs
+    if (afterMs === null) return
+    producers.evictedAfterMs = null
+    const nowMs = this.#deps.clock.monotonicMs()
+    if (nowMs - (this.#reportedMs.get(log) ?? -Infinity) < REPORT_MS) return
+    this.#reportedMs.set(log, nowMs)
+    const { topicId, index: partition } = log.identity
+    const fields = { topicId, partition, afterMs: Math.max(0, Math.round(afterMs)) }
+    this.#deps.telemetry.log('warn', 'a partition forgets producers early', fields)
   }
 
   /**

@@ -99,6 +99,8 @@ interface MutableVerdict {
 /** Producer state of one partition. One writer. */
 export class Producers {
   readonly limits: ProducerLimits
+  /** How long the latest evicted producer had been idle, or null. Its reader may reset it. */
+  evictedAfterMs: number | null = null
   readonly #entries = new Map<number, ProducerEntry>()
   readonly #open = new OpenTransactions()
   readonly #verdict: MutableVerdict = {
@@ -341,7 +343,7 @@ export class Producers {
       known.referenced = true
       return known
     }
-    if (this.#entries.size >= this.limits.producersMax) this.#evict()
+    if (this.#entries.size >= this.limits.producersMax) this.#evict(nowMs)
     const entry = new ProducerEntry(producerId, nowMs)
     this.#entries.set(producerId, entry)
     return entry
@@ -351,7 +353,7 @@ export class Producers {
    * Evicts 1/64 of the capacity with the second-chance algorithm, oldest entries first. A producer
    * that was recently active or has an open transaction moves to the back of the queue instead.
    */
-  #evict(): void {
+  #evict(nowMs: number): void {
     let evictionsLeft = Math.max(1, Math.floor(this.limits.producersMax / 64))
     let visitsLeft = 2 * this.#entries.size
     for (const [id, entry] of this.#entries) {
@@ -360,7 +362,10 @@ export class Producers {
       if (entry.referenced || entry.transactionStart !== NONE) {
         entry.referenced = false
         this.#entries.set(id, entry)
-      } else evictionsLeft--
+      } else {
+        evictionsLeft--
+        this.evictedAfterMs = nowMs - entry.touchedMs
+      }
     }
   }
 }

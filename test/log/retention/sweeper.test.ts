@@ -10,6 +10,7 @@ import { IdleSweeper } from '../../../src/log/retention/idle-sweeper.ts'
 import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import type { SweptArchive, SweptPartition } from '../../../src/log/retention/sweeper.ts'
 import { NO_TIMES } from '../../../src/log/retention/trusted-time.ts'
+import { PRODUCERS_MAX } from '../../../src/log/state/partition-state.ts'
 import { createMemoryDisk } from '../../../src/platform/memory-disk.ts'
 import { createTelemetry } from '../../../src/platform/telemetry.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
@@ -405,6 +406,28 @@ describe('RetentionSweeper', () => {
     await at.scheduler.advance(3 * CHECK_MS)
     expect(log.state.producers.size).toBe(0)
     expect(at.metric('stratalog_producers_expired_total')).toBe(1)
+    await sweeper.close()
+  })
+
+  test('warns once a day of producers that are evicted before they expire', async () => {
+    const at = bed()
+    const log = await at.log(0)
+    const sweeper = at.sweeper()
+    sweeper.start()
+    let producerId = 0
+    const warningsAfter = async (producers: number, ms: number): Promise<string[]> => {
+      for (let i = 0; i < producers; i++) {
+        const batch = { producerId: producerId++, producerEpoch: 0, baseSequence: 0 }
+        const rest = { lastOffsetDelta: 0, transactional: false, maxTimestamp: 0 }
+        log.state.producers.update({ ...batch, ...rest }, offset(0), at.clock.wallMs())
+      }
+      await at.scheduler.advance(ms)
+      return at.lines.filter((line) => line.includes('a partition forgets producers early'))
+    }
+    expect(await warningsAfter(PRODUCERS_MAX, 2 * CHECK_MS)).toEqual([])
+    expect((await warningsAfter(1, 2 * CHECK_MS)).join()).toContain(`"afterMs":${2 * CHECK_MS}`)
+    expect(await warningsAfter(PRODUCERS_MAX, DAY_MS)).toHaveLength(1)
+    expect(await warningsAfter(PRODUCERS_MAX + 1, 2 * CHECK_MS)).toHaveLength(2)
     await sweeper.close()
   })
 

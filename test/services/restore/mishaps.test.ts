@@ -760,6 +760,22 @@ test('A broker warns when an empty list of stores ends the copies', () =>
     expect(cluster.logged('a topic is no longer copied')).toHaveLength(1)
   }))
 
+test.each([
+  ['remote.storage.enable', 'a topic is no longer tiered'],
+  ['tier.stores', 'a topic is no longer copied'],
+])('A broker warns once when it starts without its former %s', (name, warning) =>
+  story({}, { ...TWO_STORES, ...FAST, 'tier.stores': 'main,far' }, async ({ cluster, machine }) => {
+    for (const count of [0, 1, 1]) {
+      await cluster.sleep(1000)
+      await machine.stop()
+      if (count > 0) delete machine.settings[name]
+      await machine.start()
+      await cluster.sleep(1000)
+      expect(cluster.logged(warning)).toHaveLength(count)
+    }
+  }),
+)
+
 test('A broker warns when a change of the defaults ends copies or archives', () =>
   story(FAST, TWO_STORES, async ({ cluster }) => {
     await alter(cluster, '', { 'remote.storage.enable': 'true', 'tier.stores': 'main,far' })

@@ -5,10 +5,11 @@ import type { Fault } from '../faults.ts'
 /** Leadership returns to a broker up to this long after it is healthy. */
 const AFTERMATH_MS = 45_000
 
-/** The workers reject some jobs, and segments go cold minutes before their deletion. */
+/** Workers reject some jobs, segments go cold minutes before their end, and requests have keys. */
 const ON_PURPOSE = [
   'share group gave up records and kept them',
   'a cold class costs more than it saves',
+  'a partition forgets producers early',
 ]
 const LINK = 'a link has a problem'
 const SOURCE_AWAY = [`${LINK}: unready`, `${LINK}: unreachable`]
