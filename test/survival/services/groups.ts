@@ -106,7 +106,8 @@ const shareMember: NewMember = (groupId, topic, memberId) =>
 const streamsMember: NewMember = (groupId, topic, memberId) => {
   const thread = new Thread(memberId, {}, topologyOf({ sourceTopics: [topic] }))
   return beating(memberId, async (broker, memberEpoch) => {
-    const body = thread.request({ groupId, memberEpoch })
+    // Like Kafka 4.3's clients, it reports no task offsets. The last release refuses them.
+    const body = thread.request({ groupId, memberEpoch, taskOffsets: null, taskEndOffsets: null })
     const response = await ask(broker, [Api.streamsGroupHeartbeat, 0], body)
     thread.receive(response)
     thread.apply()
