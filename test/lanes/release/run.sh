@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Builds the release, unpacks it and uses it without Node on the PATH. `--all` adds a second build
 # that must have the same bytes, and the arm64 archive. Needs the npm registry, PyPI and the git
-# history. Running arm64 needs Debian's qemu-user and libstdc++6-arm64-cross.
+# history. For arm64 it installs Debian's qemu-user and libstdc++6-arm64-cross.
 # shellcheck source=/dev/null disable=SC2154,SC2317
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-300}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/apt.sh"
 source "$lane_dir/../support/release.sh"
 export PATH="$root/node_modules/.bin:$PATH"
 archive=$(lane_release)
@@ -144,10 +145,8 @@ else
 fi
 if [ "${1:-}" = --all ]; then
   step 'a second build has the same bytes' rebuild
-  if command -v qemu-aarch64 >/dev/null && [ -e /usr/aarch64-linux-gnu/lib/libstdc++.so.6 ]; then
-    step 'the arm64 archive starts a broker' run_arm64
-  else
-    skip arm64 'needs qemu-user and libstdc++6-arm64-cross'
-  fi
+  apt_tool qemu-aarch64 qemu-user
+  [ -e /usr/aarch64-linux-gnu/lib/libstdc++.so.6 ] || apt_tool libstdc++6-arm64-cross
+  step 'the arm64 archive starts a broker' run_arm64
 fi
 lane_end
