@@ -102,7 +102,7 @@ export interface GatewayDeps {
   readonly relay?: Relay
   /** Whether the runtime decodes headers as UTF-8, as Workers do. Otherwise they are Latin-1. */
   readonly decodesHeaders?: boolean
-  /** The log of a standalone gateway. */
+  /** If absent, warnings are dropped. */
   readonly log?: Telemetry['log']
   /** Called with an unexpected exception. The client receives a 500 without details. */
   failed(error: unknown, method: string, path: string): void

@@ -5,6 +5,7 @@ import { createHttpApp, type HttpApp, type HttpDeps } from './broker/http/app.ts
 import { startStreamSweeps } from './broker/http/stream-sweeps.ts'
 import { ROUTING } from './cluster/gateway-routing.ts'
 import { haltingClock } from './flow/halting.ts'
+import type { Telemetry } from './ports/telemetry.ts'
 import type { DirectRouter } from './ports/web-socket.ts'
 import type { Endpoints } from './services/endpoints/ports/endpoints.ts'
 import type { NamedStore } from './tier/tier-store.ts'
@@ -19,7 +20,7 @@ import { sweepStreams } from '../edge/streams/routes.ts'
 export type ServedApp = HttpApp & { readonly direct?: DirectRouter }
 
 /** The dependencies of the HTTP app that exist before the broker does. */
-export type EarlyHttpDeps = Omit<HttpDeps, 'health'>
+export type EarlyHttpDeps = Omit<HttpDeps, 'health'> & Pick<Telemetry, 'log'>
 
 /** Creates the HTTP app of a started broker, with its gateway. */
 export function servingApp(
@@ -36,12 +37,12 @@ export function servingApp(
   const { stores, deps, guard } = parts
   const { supervisor } = broker
   const ports = { ...parts.ports, clock: haltingClock(parts.ports.clock, supervisor) }
-  const { failed } = deps
+  const { failed, log } = deps
   const limits = GATEWAY_LIMITS
   const [main, ...mirrors] = stores
   const archive = main && new Archive({ ...ports, store: main.store, mirrors, cache: null })
   const { upstream, parts: ofServices } = broker
-  const gatewayDeps = { ...ports, upstream, limits, failed, ...(archive && { archive }) }
+  const gatewayDeps = { ...ports, upstream, limits, failed, log, ...(archive && { archive }) }
   const services = {
     ...ofServices,
     registry: ofServices.schemas,

@@ -402,6 +402,7 @@ const httpDeps = (
   failed: (error, method, path) => {
     telemetry.log('error', 'http request failed', { method, path, error: String(error) })
   },
+  log: (...line) => telemetry.log(...line),
 })
 
 /**

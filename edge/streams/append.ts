@@ -26,14 +26,18 @@ export async function appendToStream(streams: Streams, context: Context): Promis
   const content = parseContent(body, type, limits.recordsMax)
   const log = await streams.find(path)
   if (log === null) throw missingStream('absent')
-  const found: { verdict: Verdict } = { verdict: { is: 'absent' } }
+  const found = { verdict: { is: 'absent' } as Verdict, producers: 0 }
   const state = await log.write((before) => {
     const verdict = decideAppend(before, request, clock.wallMs())
     found.verdict = verdict
+    found.producers = before.producers.size
     if (verdict.is !== 'append' || content instanceof ProblemError) return []
     return [{ note: verdict.note, messages: content }]
   })
   if (found.verdict.is === 'append' && content instanceof ProblemError) throw content
+  // The retry of an evicted producer looks new, and only its sender could know better.
+  if (state.producers.size < found.producers && streams.warnings.admits(clock.monotonicMs()))
+    streams.deps.log?.('warn', 'a stream forgets producers', { stream: path })
   return respond(context, request, found.verdict, state)
 }
 

@@ -8,6 +8,7 @@ import { Cache } from '../../../src/base/collections/cache.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { sleep } from '../../../src/flow/backoff.ts'
+import { LogLimiter } from '../../../src/flow/log-limiter.ts'
 import type { TopicInfo } from '../../../src/ports/upstream.ts'
 import type { NewEntry } from './entries.ts'
 import { ResponseMemory } from '../../response-memory.ts'
@@ -42,6 +43,7 @@ export class Streams {
   /** Count of open event streams, shared with the parent. */
   readonly tails: { open: number }
   readonly answers: ResponseMemory
+  readonly warnings: LogLimiter
 
   /** Shares cached state with `parent`, but no I/O in flight. */
   constructor(deps: GatewayDeps, parent: Streams | null = null) {
@@ -50,6 +52,7 @@ export class Streams {
     this.#own = parent === null ? null : new Set()
     this.tails = parent === null ? { open: 0 } : parent.tails
     this.answers = parent?.answers ?? new ResponseMemory()
+    this.warnings = parent?.warnings ?? new LogLimiter()
   }
 
   /**

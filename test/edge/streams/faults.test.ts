@@ -1,6 +1,7 @@
 // Tests streams with trimmed logs, damaged partitions and long-lived readers on simulated brokers.
 import { expect, test } from 'vitest'
 import { GATEWAY_LIMITS } from '../../../edge/gateway.ts'
+import { PRODUCERS_MAX } from '../../../edge/streams/log/state.ts'
 import { sweepStreams } from '../../../edge/streams/routes.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { KafkaError } from '../../../src/base/errors.ts'
@@ -134,4 +135,21 @@ test('an append is not rejected because of other appends', async () => {
   )
   expect(answers.map(({ status }) => status)).toEqual([204, 204, 413, 204])
   expect((await stream.all()).text).toBe('[1,2,3]')
+})
+
+test('a gateway warns when a stream forgets producers, whose retries would look new', async () => {
+  const lines: unknown[] = []
+  const log = (...line: unknown[]): void => void lines.push(line)
+  const client = new Client(gatewayOver(new SimUpstream(ports), { log }), 'a')
+  await client.create()
+  let id = 0
+  const first = { 'producer-epoch': '0', 'producer-seq': '0' }
+  const addProducers = (length: number): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length }, () => client.append('x', { ...first, 'producer-id': String(id++) })),
+    )
+  await addProducers(PRODUCERS_MAX)
+  expect(lines).toEqual([])
+  await addProducers(PRODUCERS_MAX / 4)
+  expect(lines).toEqual([['warn', 'a stream forgets producers', { stream: 'a' }]])
 })

@@ -64,7 +64,8 @@ function appOf(cluster: SimCluster, { broker, clock, id }: Machine): HttpApp {
   const security = must(broker.security.http, 'The broker is secured')
   const guard = brokerGuard(security, AUTH, { ...ports, fetch, log: () => undefined })
   const about = () => ({ version: '1', nodeId: id, clusterId: null })
-  const deps = { about, metrics: () => '', failed: (error: unknown) => expect.fail(String(error)) }
+  const failed = (error: unknown) => expect.fail(String(error))
+  const deps = { about, metrics: () => '', failed, log: () => undefined }
   return servingApp(broker, { ports, stores: [], deps, guard }, [])
 }
 

@@ -84,6 +84,7 @@ export class Region {
       about: () => ({ version: '1', nodeId: id, clusterId: null }),
       metrics: () => '',
       failed: (error: unknown) => void this.stage.failures.push(error),
+      log: () => undefined,
     }
     const stores = [{ name: 'main', store: must(bucket, 'A bucket').connect() }]
     return servingApp(broker, { ports, stores, deps, guard }, [])
