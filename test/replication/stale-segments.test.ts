@@ -93,6 +93,20 @@ test(
 )
 
 test(
+  'A segment that a recovery seals can be checked',
+  scenario({ ...LONE, configs: { ...configs, 'cleanup.policy': 'delete' } }, async (it) => {
+    await it.produce('old')
+    logOf(it, 1).active.seal = () => new Promise(() => undefined)
+    logOf(it, 1).roll()
+    await it.produce('new')
+    it.cluster.machine(1).kill()
+    await it.cluster.machine(1).start()
+    expect(await it.values()).toEqual(['old', 'new'])
+    expect(logOf(it, 1).segments[0]?.sealed?.footer.purgeLimit).toBe(0)
+  }),
+)
+
+test(
   'A lone broker refuses to serve an old copy until the operator accepts it',
   scenario({ ...LONE, configs }, async (it, cluster) => {
     expect(await restartAlone(it, await deleteKey(it))).toBe(ErrorCode.KAFKA_STORAGE_ERROR)

@@ -111,6 +111,9 @@ class Keys {
     machine.bucket = bucket
     expect((await restoreTo(cluster, machine, bucket.connect())).emptyTopics).toEqual([])
     await machine.start()
+    await cluster.until(() => this.it.replica(machine.id) !== undefined)
+    expect(cluster.logged('a compacted segment cannot be checked')).toEqual([])
+    expect(logOf(this.it, machine.id).purgeOffset.staleSegments).toEqual([])
     return machine.id
   }
 }

@@ -455,7 +455,10 @@ export class PartitionOpening {
   async #finishSegment(segment: Segment): Promise<void> {
     if (segment.sealed !== null) return
     this.#dismissHole()
-    if (!segment.finished) segment.finish(this.#state)
+    // Below the purge offset, an unsealed file could be an old copy. It must not vouch for itself.
+    const stored = this.#purgeOffset
+    const isUnpurged = stored === 'missing' || (stored !== 'damaged' && stored <= segment.base)
+    if (!segment.finished) segment.finish(this.#state, isUnpurged ? segment.base : undefined)
     await segment.seal()
   }
 

@@ -5,6 +5,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { OperatingError } from '../../base/errors.ts'
 import { MiB, offset, type Offset } from '../../base/units.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
+import { firstDirtyOf, type CompactionSegment } from '../../log/compaction/plan.ts'
 import { sealTrailer } from '../../log/segment/sealed-segment.ts'
 import { SegmentBuilder } from '../../log/segment/segment-builder.ts'
 import { segmentPath } from '../../log/segment/segment.ts'
@@ -18,7 +19,7 @@ import type { Manifest } from '../manifest/manifest.ts'
 import { BlockReader } from '../read/block-reader.ts'
 import type { PageCache } from '../read/page-cache.ts'
 import { UNPOOLED_MEMORY } from '../read/read-memory.ts'
-import { readTrailer } from '../repair/survey.ts'
+import { readTrailer, type DecodedTrailer } from '../repair/survey.ts'
 import { ArchiveCopy } from './archive-copy.ts'
 
 /** The ports that read an archive without a broker. */
@@ -53,22 +54,38 @@ export async function downloadSegments(
   end: Offset,
 ): Promise<void> {
   const copy = openArchive(ports, manifest)
-  for (const entry of await copy.entries()) {
-    if (entry.end > manifest.logStart && entry.base < end) await download(ports, copy, entry)
-  }
+  const entries = (await copy.entries()).filter(
+    (entry) => entry.end > manifest.logStart && entry.base < end,
+  )
+  const segments: CompactionSegment[] = []
+  for (const entry of entries)
+    segments.push({ ...entry, footer: (await trailerOf(ports, manifest, entry)).footer })
+  if (entries.length === 0) return
+  const firstDirty = firstDirtyOf(segments)
+  for (const entry of entries) await download(ports, copy, entry, firstDirty)
 }
 
+async function trailerOf(
+  { store, crypto }: ArchivePorts,
+  manifest: Manifest,
+  entry: SegmentEntry,
+): Promise<DecodedTrailer> {
+  const trailer = await readTrailer(crypto, { store, identity: manifest, entry })
+  if (trailer !== null) return trailer
+  const key = entryKey(manifest, entry)
+  throw new OperatingError('corrupt', `Cannot restore ${key}: it is missing or damaged`)
+}
+
+/** The restored log takes `firstDirty` as its purge offset, so each file must allow that. */
 async function download(
-  { disk, store, crypto }: DownloadPorts,
+  ports: DownloadPorts,
   copy: ArchiveCopy,
   entry: SegmentEntry,
+  firstDirty: Offset,
 ): Promise<void> {
+  const { disk, crypto } = ports
   const { manifest } = copy
-  const trailer = await readTrailer(crypto, { store, identity: manifest, entry })
-  if (trailer === null) {
-    const key = entryKey(manifest, entry)
-    throw new OperatingError('corrupt', `Cannot restore ${key}: it is missing or damaged`)
-  }
+  const trailer = await trailerOf(ports, manifest, entry)
   const { footer, producers } = trailer
   // The log start may be inside a batch, which must stay whole.
   const base = entry.base <= manifest.logStart ? entry.objectBase : entry.base
@@ -92,8 +109,10 @@ async function download(
     const compacted = { endOffset: entry.end, cleanedTo, maxEpoch: footer.maxEpoch }
     hasHoles ||= builder.endOffset < entry.end
     const lineage = trailer.lineage.slice(base, entry.end)
-    const input = { builder, aborted, lineage, producers, ...(hasHoles && { compacted }) }
-    await file.writeBehind(builder.dataLength, new Uint8Array(sealTrailer(crypto, input)))
+    const purgeLimit = footer.purgeLimit < 0 ? undefined : Math.max(footer.purgeLimit, firstDirty)
+    const input = { builder, aborted, lineage, producers, purgeLimit }
+    const sealed = sealTrailer(crypto, { ...input, ...(hasHoles && { compacted }) })
+    await file.writeBehind(builder.dataLength, new Uint8Array(sealed))
     await file.sync()
   } finally {
     await file.close()
