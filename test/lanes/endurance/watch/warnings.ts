@@ -22,6 +22,7 @@ const BROKER_AWAY = [
   'fenced a broker',
   'this broker is fenced',
   'cannot write to the audit topic',
+  'cannot save the identities of events',
   'replication has stalled and starts again',
   // A starting broker serves before it has reached the store.
   ...['cannot archive', 'cannot upload a pack', 'cannot update a replica'],
