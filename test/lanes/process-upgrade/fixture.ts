@@ -178,6 +178,12 @@ export class Fixture {
     return [...steps]
   }
 
+  /** Returns the joins that hold records, as of each task's last commit. */
+  async holding(): Promise<string[]> {
+    const offsets = await this.#log.offsets(this.name + SUFFIX, shuffleTopicOf(this.name))
+    return offsets.flatMap(({ metadata = '' }) => /held by (\S+)/.exec(metadata)?.[1] ?? [])
+  }
+
   /** Returns the keys of the committed state. */
   async stateKeys(): Promise<string[]> {
     const entries = new Map<string, Uint8Array | null>()

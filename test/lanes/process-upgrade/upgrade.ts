@@ -106,6 +106,12 @@ async function upgraded(name: string, { mode, broker, overlaps }: Scenario): Pro
   }
   await Promise.all(workers.map((worker) => warning(site, worker, ADDS)))
   await site.rest(mode === 'run' ? workers.length : 0)
+  // A stop waits until a joined stream is idle. A step returns instead, so it needs further calls.
+  if (mode === 'step')
+    await site.wait('the joins', async () => [
+      ...(await site.holding()),
+      ...(await site.underWay()),
+    ])
   await Promise.all(workers.map((worker) => worker.stop('SIGTERM')))
 
   // The state stays inherited under another version. Only idleness moves partitions 1 and 2.
