@@ -3,5 +3,6 @@
 # rule sets against the reference, and 100 controller failovers.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+export PATH="$PWD/node_modules/.bin:$PATH"
 export ACL_MATRIX=full ACL_RULE_SETS=${ACL_RULE_SETS:-100000} ACL_FAILOVERS=${ACL_FAILOVERS:-100}
 exec vitest run "$@" test/security/acl test/broker/authorization

@@ -3,6 +3,7 @@
 # Needs root and loop devices, and installs its tools.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+export PATH="$PWD/node_modules/.bin:$PATH"
 source test/lanes/support/apt.sh
 declare -A packages=([ext4]=e2fsprogs [xfs]=xfsprogs)
 if [ "$(id -u)" != 0 ] || [ ! -e /dev/loop-control ]; then
