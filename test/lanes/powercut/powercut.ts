@@ -28,7 +28,7 @@ const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     seed: { type: 'string', default: '1' },
-    size: { type: 'string', default: '1024' },
+    size: { type: 'string', default: '4096' },
     'check-every': { type: 'string', default: '1' },
     'file-system': { type: 'string', default: 'ext4' },
   },

@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { must } from '../../../src/base/assert.ts'
 import { LAUNCHER } from '../../support/launcher.ts'
+import { untilNone } from '../../support/wait.ts'
 
 /** Extra `start` flags and environment variables. */
 export interface BrokerLaunchOptions {
@@ -122,6 +123,7 @@ const valueOf = (producer: number, n: number): string =>
 /** The producer whose requests have 200 KB, so that its partition skips the journal. */
 const BULK_ID = 99
 const BULK_PAUSE_MS = 40
+const ANSWER_MS_MAX = 60_000
 
 /** Returns a record's unique number, or -1 for a value that no producer generates. */
 function numberOf(value: string): number {
@@ -150,6 +152,9 @@ export class Load {
   readonly #producers: Producer[] = []
   #running: Promise<void>[] = []
   #stopping = false
+  #resting = false
+  /** The producers that wait for an acknowledgement. */
+  readonly #pending = new Set<number>()
   /** The record seen at each offset, which must never change. */
   readonly #seen = noPlaces()
 
@@ -181,12 +186,15 @@ export class Load {
   async #produce(producer: Producer, id: number): Promise<void> {
     for (let n = 0; !this.#stopping;) {
       const isBulk = id === BULK_ID
-      if (isBulk) await pause(BULK_PAUSE_MS)
+      if (isBulk || this.#resting) await pause(BULK_PAUSE_MS)
+      if (this.#resting) continue
       const partition = isBulk ? 0 : n % PARTITIONS
       const values = Array.from({ length: isBulk ? 5 : 1 + (n % 9) }, (_, i) => valueOf(id, n + i))
       n += values.length
       const messages = values.map((value) => ({ value, partition }))
+      this.#pending.add(id)
       const [ack] = await producer.send({ topic: this.topic, acks: -1, messages })
+      this.#pending.delete(id)
       const base = Number(ack?.baseOffset ?? -1)
       if (base < 0) throw new Error('An acknowledgement has no offset')
       const places = must(this.#acknowledged[partition], 'A partition')
@@ -205,8 +213,20 @@ export class Load {
     this.#running = []
   }
 
+  /** Sends nothing until `resume`. Throws if a pending request gets no acknowledgement. */
+  rest(): Promise<void> {
+    this.#resting = true
+    const pending = (): number[] => [...this.#pending]
+    return untilNone(`the producers of ${this.topic}`, pending, { limitMs: ANSWER_MS_MAX })
+  }
+
+  resume(): void {
+    this.#resting = false
+  }
+
   /** Stops the producers after their pending requests are acknowledged. */
   async stop(): Promise<void> {
+    await this.rest()
     this.#stopping = true
     await Promise.all(this.#running)
     for (const producer of this.#producers) await producer.disconnect()

@@ -43,8 +43,12 @@ export class Workload {
     await Promise.all(this.#topics.map(({ load }) => load.stop()))
   }
 
-  /** Reads all topics and returns the number of violations in the durable ones. */
+  /**
+   * Reads all topics and returns the number of violations in the durable ones. The producers rest
+   * meanwhile, or each reading would make the next one longer, until the disk is full.
+   */
   async verify(): Promise<number> {
+    await Promise.all(this.#topics.map(({ load }) => load.rest()))
     let violations = 0
     this.report = []
     for (const { mode, isDurable, load } of this.#topics) {
@@ -52,6 +56,7 @@ export class Workload {
       this.report.push({ mode, ...found })
       if (isDurable) violations += found.lost + found.twice + found.renamed + found.skipped
     }
+    for (const { load } of this.#topics) load.resume()
     return violations
   }
 }
