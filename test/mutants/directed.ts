@@ -118,7 +118,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     return this.#finish(entries, Promise.resolve())`,
   ),
   'new-route-does-not-wait': bug(
-    'Producers keep their order',
+    'A new leader waits for the batch',
     'services/diskless/broker/clients/route-order',
     'if (hasWaited) this.#wait',
     'if (false) this.#wait',

@@ -1,6 +1,6 @@
 // INV-130: no write of a client overtakes one that it has awaited, and that waits in the intake.
 import { deepStrictEqual, ok, rejects } from 'node:assert'
-import { Producer, connect, type ConnectOptions } from '../../../src/client/client.ts'
+import { Producer, connect, type ConnectOptions, type Log } from '../../../src/client/client.ts'
 import { HttpFixture } from '../../edge/cluster/fixture.ts'
 import { withVirtualGlobals } from '../../sim/globals.ts'
 import { SimCluster } from '../cluster.ts'
@@ -12,7 +12,7 @@ const DRAIN_MS = 15_000
 
 interface Scene {
   readonly cluster: SimCluster
-  readonly options: ConnectOptions
+  readonly options: Required<Pick<ConnectOptions, 'url' | 'fetch'>>
   /** Sends the writes of `work` to the intake, like a gateway that has lost its brokers. */
   stored(work: () => Promise<unknown>): Promise<void>
   /** The values in a partition of `t`, once the intake is drained. */
@@ -92,23 +92,43 @@ export const CLIENT_ORDER: Scenarios = {
       }
     }),
 
+  // A sequence gap defers one request, while the drain goes on with the later ones.
   'The client waits for one pending receipt among many': () =>
-    run(3, async ({ cluster, options, stored, values }) => {
-      const log = connect(options)
-      await cluster.client.createTopic('t', { replicas: [[1], [2]] })
-      await cluster.sleep(DRAIN_MS)
-      const send = (partition: number, value: string) => log.produce('t', [{ partition, value }])
-      cluster.machine(2).kill()
+    run(1, async ({ cluster, options, stored, values }) => {
+      let numbering: Record<string, string> | undefined
+      // Clients with different `fetch` functions know nothing of each other's receipts.
+      const connectNew = (): Log =>
+        connect({
+          url: URL,
+          fetch(url, init) {
+            return options.fetch(url, { ...init, headers: numbering ?? init.headers })
+          },
+        })
+      const [log, bystander] = [connectNew(), connectNew()]
+      const sendNumbered = async (from: Log, sequence: number): Promise<void> => {
+        const producer = {
+          'producer-id': '7',
+          'producer-epoch': '0',
+          'producer-seq': `${sequence}`,
+        }
+        numbering = { 'content-type': 'application/json', ...producer }
+        await from.produce('t', [{ partition: 1, value: `number ${sequence}` }])
+        numbering = undefined
+      }
+      const sendOther = () => log.produce('t', [{ partition: 0, value: 'other' }])
+      await cluster.client.createTopic('t', { replicas: [[1], [1]] })
+      await sendNumbered(bystander, 0)
       await stored(async () => {
-        await send(0, 'other')
-        await send(1, 'first')
-        await Promise.all(Array.from({ length: 200 }, () => send(0, 'other')))
+        await sendOther()
+        await sendNumbered(log, 2)
+        await Promise.all(Array.from({ length: 200 }, sendOther))
       })
-      await cluster.sleep(2 * DRAIN_MS)
-      const transacting = log.transact({ records: { t: [{ partition: 0, value: 'early' }] } })
-      await rejects(transacting, { status: 503 }, 'INV-130')
-      await cluster.machine(2).start()
-      await send(1, 'second')
-      deepStrictEqual(await values(1), ['first', 'second'], 'INV-130')
+      await cluster.sleep(DRAIN_MS)
+      deepStrictEqual((await values(0)).length, 201)
+      const transact = () => log.transact({ records: { t: [{ partition: 1, value: 'last' }] } })
+      await rejects(transact(), { status: 503 }, 'INV-130')
+      await sendNumbered(bystander, 1)
+      await transact()
+      deepStrictEqual(await values(1), ['number 0', 'number 1', 'number 2', 'last'], 'INV-130')
     }),
 }

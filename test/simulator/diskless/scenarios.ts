@@ -89,6 +89,22 @@ const leavesStandIn = (fault: (site: Fixture) => unknown) => () =>
     }, 90_000)
   })
 
+/** A producer sends `b` to a new leader, while the old one still uploads `a`. */
+const overtakes = (uploadMs: number, expected: readonly string[]) => () =>
+  withFixture({ settings: SLOW }, async (site) => {
+    const { cluster, client, topic } = site
+    const topics = [{ name: topic.name, partitions: [{ partitionIndex: 0, replicas: [2, 1, 3] }] }]
+    disturbNext(site, uploadMs)
+    const first = client.produceTo(1, topic, ['a'], PATIENT)
+    await cluster.sleep(100)
+    succeeded(await client.call(3, Api.alterPartitionReassignments, 0, { topics }))
+    await client.call(3, Api.electLeaders, 2, { topicPartitions: null, timeoutMs: 5000 })
+    await cluster.until(async () => (await client.describe(topic, 0, 2)).leaderId === 2)
+    succeeded(await client.produceTo(2, topic, ['b'], PATIENT))
+    assert.equal((await first).errorCode === 0, expected.includes('a'))
+    assert.deepEqual(await valuesOf(site), expected)
+  })
+
 /** The scenarios. */
 export const DISKLESS: Scenarios = {
   'Producers keep their order and get no error while leaders move': () =>
@@ -113,7 +129,22 @@ export const DISKLESS: Scenarios = {
 
   'No leader moves while all brokers lack the bucket': () => simulateBystanders(1, ['outage']),
 
-  'A batch that its successor has stopped waiting for fails': () => simulateBystanders(278955495),
+  'A new leader waits for the batch on the old route': overtakes(1500, ['a', 'b']),
+
+  'A new leader does not wait for a hung upload': overtakes(6000, ['b']),
+
+  // No metadata names broker 3 or 2 to this producer, so the leader cannot tell their order.
+  'A batch that its successor has stopped waiting for fails': () =>
+    withFixture({ settings: SLOW }, async (site) => {
+      const producer = clientNear(site, 1)
+      producer.requestTimeoutMs = 40_000
+      disturbNext(site, 6000)
+      const first = producer.produceTo(3, site.topic, ['a'], PATIENT)
+      await site.cluster.sleep(100)
+      succeeded(await producer.produceTo(2, site.topic, ['b'], PATIENT))
+      assert.equal((await first).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+      assert.deepEqual(await valuesOf(site), ['b'])
+    }),
 
   'A paused leader does not append a batch behind its successor': () =>
     withFixture({ settings: SLOW }, async (site) => {
