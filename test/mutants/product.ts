@@ -75,8 +75,8 @@ export const PRODUCT_MUTANTS: Readonly<Record<string, ProductMutant>> = {
       ...edit('src/services/tables/routes/intake', 'leftMs > 0', 'false'),
     ],
   ),
-  'intake-accepts-then-rejects': bug(
-    1,
+  'intake-accepts-invalid-batch': bug(
+    3,
     ['intake', 'breaks limits'],
     edit('edge/produce/broker-rules', '!validateBatch(', 'false && !validateBatch('),
   ),

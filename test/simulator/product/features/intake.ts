@@ -9,7 +9,7 @@ import { GATEWAY, safeMsOf, type Feature, type Fixture } from '../fixture.ts'
 const NAME = 'inbox'
 /** The topic's limit on a batch. */
 export const BYTES_MAX = 4000
-const FUTURE_MS = 7_200_000
+const FUTURE_MS = 30 * 86_400_000
 
 /** Waits until the brokers have drained the intake. Throws if they have rejected a write. */
 export async function drained({ site, cluster }: Fixture): Promise<void> {
@@ -26,6 +26,8 @@ export async function intake(world: Fixture): Promise<Feature> {
   world.topics.push({ name: NAME, isTiered })
   const book = world.book(NAME)
   const http = world.http(GATEWAY)
+  /** That feature may switch the topic to LogAppendTime, which allows any timestamp. */
+  const isTimeChecked = !world.plan.features.includes('settings')
   /** Returns whether the response is final. */
   const send = async (
     write: Write,
@@ -40,12 +42,14 @@ export async function intake(world: Fixture): Promise<Feature> {
     }
     const init = { method: 'POST', headers, body: JSON.stringify(record) }
     const { status } = await http(`/v1/topics/${NAME}/records${query}`, init)
-    if (status === 200 || status === 202) book.promise(write)
+    // The drain keeps whatever the intake has accepted, so only the gateway can refuse this time.
+    if ('timestamp' in record && isTimeChecked) write.fate = 'refused'
+    else if (status === 200 || status === 202) book.promise(write)
     if (status === 202) world.count('record in the intake')
     const isRefused = [400, 413, 422].includes(status)
     // An earlier attempt may yet arrive, and meet other settings.
     if (isRefused && isFirst) write.fate = 'refused'
-    return isRefused || write.fate === 'promised'
+    return isRefused || status === 200 || status === 202
   }
   const step = async (): Promise<void> => {
     const write = book.begin()
