@@ -77,7 +77,8 @@ export class ClusterMember {
   readonly #subscribers = new Set<(delta: ImageDelta, isSnapshot: boolean) => void>()
   #log: StoredLog | null = null
   #parts: Parts | null = null
-  #isCaughtUp = false
+  /** When `open` caught up with the quorum, in monotonic time. */
+  #caughtUpMs = -Infinity
   /** Whether this process has replaced a damaged metadata log. */
   isLogRebuilt = false
 
@@ -190,7 +191,13 @@ export class ClusterMember {
 
   /** Whether this broker has been out of contact with the quorum for `ms`. */
   isIsolatedFor(ms: number): boolean {
-    return !this.hasLease && this.#running.quorum.isIsolatedFor(ms)
+    // The catch-up is a contact too. The first heartbeat may come after the first client.
+    if (this.hasLease || this.#caughtUpMs > this.#context.clock.monotonicMs() - ms) return false
+    return this.#running.quorum.isIsolatedFor(ms)
+  }
+
+  get #isCaughtUp(): boolean {
+    return this.#caughtUpMs > -Infinity
   }
 
   /** The committed metadata that this broker has applied. */
@@ -227,7 +234,7 @@ export class ClusterMember {
     // A lone broker registers no features, so no controller would refuse it.
     const fault = this.isClustered ? null : featureFault(this.image(), SUPPORTED_FEATURES)
     if (fault !== null) throw new OperatingError('refused', `Cannot start: ${fault}`)
-    this.#isCaughtUp = true
+    this.#caughtUpMs = clock.monotonicMs()
     this.#running.quorum.driver.trustLog()
     if (this.#book.state.isLogUnproven === true) await this.#book.update({ isLogUnproven: false })
     this.#running.registration.retirePrevious()

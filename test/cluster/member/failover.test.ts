@@ -141,3 +141,14 @@ test('a fenced broker is not ready', () =>
     expect(states).toContain('fenced')
     expect(broker.health.notReady).toBeNull()
   }))
+
+test('a broker that has just caught up is not isolated before its first heartbeat', () =>
+  SimCluster.run({ brokers: 3 }, async (cluster) => {
+    for (let round = 0; round < 5; round++) {
+      await cluster.sleep(1000 + 37 * round)
+      const victim = followerOf(cluster)
+      victim.kill()
+      await victim.start()
+      expect(memberOf(victim).isIsolatedFor(3000)).toBe(false)
+    }
+  }))
