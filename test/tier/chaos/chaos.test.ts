@@ -25,6 +25,8 @@ const REGRESSION_SEEDS: readonly {
   { seed: 31445, why: 'a bucket was claimed without an owner object' },
   { seed: 1061, why: 'an entry that begins inside its object was counted whole by retention' },
   { seed: 1262, why: 'an entry that begins inside its object was counted whole by retention' },
+  { seed: 1755, why: 'a page that was put again counted as overwritten' },
+  { seed: 5581, why: 'an upload just before the end counted as an orphan' },
   {
     seed: 48,
     why: 'a stale cached manifest served reads after a power cut',
@@ -42,7 +44,7 @@ const REGRESSION_SEEDS: readonly {
 const INVARIANTS: readonly (readonly [string, string])[] = [
   ['INV-60', 'every referenced object exists and is intact'],
   ['INV-61', 'no segment leaves the disk before the head names it'],
-  ['INV-62', 'nothing but the head is ever written twice'],
+  ['INV-62', 'no segment is written twice, and no page with other bytes'],
   ['INV-63', 'a deposed leader never replaces the head of a newer one'],
   ['INV-64', 'archive and disk together hold everything from the log start on'],
   ['INV-65', 'retention counts an offset once'],

@@ -87,7 +87,10 @@ async function lookAt(world: Fixture, broker: ChaosBroker, led: Led, prng: Prng)
   const named = new Set(watch.keys())
   // Recently expired objects are still in their grace period.
   const recentMs = scheduler.nowMs - 2 * world.shape.graceMs - LATE_MS
-  const orphans = there.filter((key) => !named.has(key) && watch.lastNamedMs(key) < recentMs)
+  const orphans = there
+    .filter((key) => !named.has(key) && watch.lastNamedMs(key) < recentMs)
+    // Retention may have just caused a merge, whose head is yet to come.
+    .filter((key) => watch.cameMs(key) < scheduler.nowMs - world.shape.graceMs)
   if (orphans.length > 0) world.violate('INV-67', `orphans are left: ${orphans.join(' ')}`)
   for (const key of named) {
     if (world.bucket.peek(key) === null) world.violate('INV-60', `${key} is not there`)

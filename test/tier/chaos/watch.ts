@@ -9,7 +9,8 @@ import { HEAD_BYTES_MAX, decodeHead } from '../../../src/tier/manifest/head.ts'
 import { type Page } from '../../../src/tier/manifest/page.ts'
 import { BLOCK_HASH_BYTES } from '../../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'
-import { headKey, pageKey, segmentKey, type ArchiveIdentity } from '../../../src/tier/keys.ts'
+import { headKey, pageKey, parseKey, segmentKey } from '../../../src/tier/keys.ts'
+import type { ArchiveIdentity } from '../../../src/tier/keys.ts'
 import { openPage } from '../../../src/tier/read/page-cache.ts'
 import type { BucketChange, BucketState } from '../../sim/bucket.ts'
 import { crypto } from '../../log/batches.ts'
@@ -42,6 +43,7 @@ export class ArchiveWatch {
   readonly #lastNamedMs = new Map<string, number>()
   /** Digest of the first write of each immutable key. */
   readonly #written = new Map<string, string>()
+  readonly #cameMs = new Map<string, number>()
   readonly #pages = new Map<string, Page>()
   /** Size of the largest head seen. */
   headBytesMax = 0
@@ -75,6 +77,11 @@ export class ArchiveWatch {
     return this.#lastNamedMs.get(key) ?? -1
   }
 
+  /** When `key` was last written, in virtual ms. */
+  cameMs(key: string): number {
+    return this.#cameMs.get(key) ?? -1
+  }
+
   /** Whether the head names all of `[from, to)`. */
   covers(from: number, to: number): boolean {
     return from >= to || (this.manifest !== null && this.base <= from && this.end >= to)
@@ -85,13 +92,18 @@ export class ArchiveWatch {
     const { key, before, after, atMs } = change
     if (after === null) this.#removed(key, atMs)
     else if (key === headKey(this.#parts.identity)) this.#replaced(after.bytes, atMs)
-    else this.#came(key, String(Buffer.from(crypto.sha256(after.bytes)).toString('hex')), before)
+    else {
+      this.#came(key, String(Buffer.from(crypto.sha256(after.bytes)).toString('hex')), before)
+      this.#cameMs.set(key, atMs)
+    }
   }
 
   #came(key: string, digest: string, before: unknown): void {
     const { violate } = this.#parts
     const known = this.#written.get(key)
-    if (before !== null) violate('INV-62', `${key} was overwritten`)
+    // A page is named by its hash. It is put again if its read-back fails.
+    if (before !== null && parseKey(key)?.kind !== 'page')
+      violate('INV-62', `${key} was overwritten`)
     if (known !== undefined && known !== digest) violate('INV-62', `${key} came with other bytes`)
     this.#written.set(key, digest)
   }
