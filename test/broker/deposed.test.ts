@@ -91,6 +91,8 @@ test.each(['keeps producing', 'creates a topic', 'deletes the topic'])(
       (offset) => offset >= 2 * PER_SEGMENT,
     )
     await until(keys, (all) => all.some((key) => key.startsWith('meta/')))
+    // The time index follows the manifest. A late write of it is harmless, but would count below.
+    await until(keys, (all) => all.some((key) => key.endsWith('/times/head')))
     await restoreElsewhere()
     const before = await keys()
     if (what === 'keeps producing') await fill(topic, 2)

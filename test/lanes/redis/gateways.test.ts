@@ -66,6 +66,12 @@ async function read({ url }: Gateway, from: number): Promise<[string, number]> {
   return [text, requests - before]
 }
 
+async function untilAllLog(line: string): Promise<void> {
+  const end = performance.now() + 30_000
+  while (!gateways.every(({ errors }) => errors.includes(line)) && performance.now() < end)
+    await pause(50)
+}
+
 it('gateways share cached blocks and fetch only the head, on every runtime', async () => {
   const [text, taken] = await read(await start('node'), 100)
   // The head and a block, or two blocks. The timing of the archive decides where they end.
@@ -91,11 +97,10 @@ it('a hung Redis adds little latency and logs two lines', async () => {
   )
   // Some reads wait for the 30 ms cache timeout. The rest of the limit allows for a busy machine.
   for (const ms of slowest) expect(ms).toBeLessThan(1_000)
+  // The reads may end before the silent socket times out.
+  await untilAllLog('shared cache is unreachable')
   redis.kill('SIGCONT')
-  const end = performance.now() + 30_000
-  const areBack = (): boolean =>
-    gateways.every(({ errors }) => errors.includes('shared cache reconnected'))
-  while (!areBack() && performance.now() < end) await pause(50)
+  await untilAllLog('shared cache reconnected')
   for (const { errors } of gateways) {
     expect(errors.trim().split('\n')).toEqual([
       expect.stringContaining('shared cache is unreachable'),
