@@ -42,8 +42,8 @@ update_fails() {
 }
 
 print_journals() {
-  for id in 1 2 3; do
-    on "$id" journalctl --no-pager --lines 10 --unit 'stratalog*' | cut -c1-300
+  for home in "$WORK"/machine-*; do
+    on "${home##*-}" journalctl --no-pager --lines 30 --unit 'stratalog*' | cut -c1-400
   done
 }
 trap '[ $? = 0 ] || print_journals' EXIT
@@ -58,7 +58,7 @@ create_network() {
     ip netns add "machine-$id"
     ip link add "veth$id" master br0 up type veth peer name eth0 netns "machine-$id"
     ip -n "machine-$id" address add "10.77.0.$id/24" dev eth0
-    ip -n "machine-$id" link set eth0 up
+    for device in lo eth0; do ip -n "machine-$id" link set "$device" up; done
     echo "10.77.0.$id broker-$id.lane.internal" >>hosts
   done
   mount --bind hosts /etc/hosts
