@@ -5,6 +5,8 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 cd "$root"
 git cat-file -e 72061b47 2>/dev/null || skip_lane 'needs commit 72061b47'
+# The key rotation restarts sixteen processes, one at a time.
+CHECK_SECONDS=600
 
 names='
   const { ON_PROCESSES } = await import("./test/survival/processes/events.ts")
