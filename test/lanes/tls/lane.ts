@@ -86,8 +86,9 @@ async function p99s(clients: readonly HostileClient[], durationMs: number): Prom
   return series.map(({ times }) => times.sort((a, b) => b - a)[Math.floor(times.length / 100)] ?? 0)
 }
 
-async function measure(name: string, crowd: Crowd, twin: HostileClient): Promise<void> {
-  const broker = await start()
+async function measure(name: string, crowd: Crowd): Promise<void> {
+  // An older twin would be faster, because more of its code is compiled.
+  const [twin, broker] = [await start(), await start()]
   const resident = (): number => residentMib(broker.child.pid ?? 0) ?? NaN
   const before = resident()
   let peak = before
@@ -102,7 +103,7 @@ async function measure(name: string, crowd: Crowd, twin: HostileClient): Promise
   await logIn(broker.plain)
   const secure = tls.connect({ host: HOST, port: broker.secure, ca: ca.cert })
   assert.notEqual((await exchange(secure, VERSIONS, 4)).length, 0)
-  const [loaded = 0, calm = 0] = await p99s([broker.client, twin], crowd.byteEveryMs ?? 5000)
+  const [loaded = 0, calm = 0] = await p99s([broker.client, twin.client], crowd.byteEveryMs ?? 5000)
   clearInterval(sampler)
   child.send('count')
   const open = String((await once(child, 'message'))[0])
@@ -115,20 +116,21 @@ async function measure(name: string, crowd: Crowd, twin: HostileClient): Promise
   report(`${what}: ${latency}`, loaded <= P99_RATIO_MAX * calm)
   report(`${what}: the broker stops`, (await broker.end('SIGTERM')) === 0)
   child.kill()
+  await twin.end('SIGKILL')
 }
 
 try {
-  const twin = await start()
+  const broker = await start()
   for (let i = 0; i < 20; i++) {
-    await exchange(tls.connect({ host: HOST, port: twin.plain }), VERSIONS)
-    const client = await HostileClient.connect(twin.secure)
+    await exchange(tls.connect({ host: HOST, port: broker.plain }), VERSIONS)
+    const client = await HostileClient.connect(broker.secure)
     await exchange(client.socket, VERSIONS)
   }
   for (const [name, crowd] of Object.entries(CROWDS)) {
-    if (name.includes(process.argv[2] ?? '')) await measure(name, crowd, twin.client)
+    if (name.includes(process.argv[2] ?? '')) await measure(name, crowd)
   }
   for (const line of ['began a TLS handshake', 'does not use TLS']) {
-    report(`20 clients cause one line "${line}"`, twin.said().split(line).length === 2)
+    report(`20 clients cause one line "${line}"`, broker.said().split(line).length === 2)
   }
 } finally {
   for (const stop of stops) await stop()
