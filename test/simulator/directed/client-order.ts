@@ -101,7 +101,7 @@ export const CLIENT_ORDER: Scenarios = {
         connect({
           url: URL,
           fetch(url, init) {
-            return options.fetch(url, { ...init, headers: numbering ?? init.headers })
+            return options.fetch(url, { ...init, headers: numbering ?? init.headers ?? {} })
           },
         })
       const [log, bystander] = [connectNew(), connectNew()]
