@@ -28,7 +28,12 @@ export default defineConfig({
           ...(name === 'long-memory' ? [] : THROUGHPUT_FLAGS),
           ...(name === 'quick-smoke' ? ['--disable-warning=TimeoutNegativeWarning'] : []),
         ],
-        env: { ...COMPILE_CACHE, ...(/search|simulation|unit/.test(name) && REUSED_MEMORY) },
+        env: {
+          ...COMPILE_CACHE,
+          ...(/search|simulation|unit/.test(name) && REUSED_MEMORY),
+          // Deno otherwise asks the internet for its newest version, once a day.
+          DENO_NO_UPDATE_CHECK: '1',
+        },
         setupFiles: ['test/equal-bytes.ts', ...(isShared(name) ? ['test/lazy-code.ts'] : [])],
         testTimeout: 120_000,
         hookTimeout: 60_000,

@@ -13,7 +13,7 @@ CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/$(basename "$lane_dir")
 mkdir -p "$CACHE"
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/stratalog-lane.XXXXXX")
 CHECK_SECONDS=${CHECK_SECONDS:-120}
-export LANE_BROKERS=${LANE_BROKERS:-1}
+export LANE_BROKERS=${LANE_BROKERS:-1} DENO_NO_UPDATE_CHECK=1
 passed=0 failed=0 skipped=0 broker_pids=()
 
 lane_cleanup() {
