@@ -62,15 +62,14 @@ test.each([0, 3])(
     await original.cli(['produce', 't'], 'other\nother\n')
     const query = ['query', 'SELECT count(*) FROM t', '--store', original.store, '--format', 'csv']
     await expect.poll(async () => (await runCli(query, { services })).out, PATIENT).toMatch(/\n2\n/)
-    expect(await original.cli([...query, '--strict'])).toMatchObject({ code: 0, err: '' })
+    // A round that failed at the start is reported until the next one has ended.
+    const strictly = [...query, '--strict']
+    await expect.poll(() => original.cli(strictly), PATIENT).toMatchObject({ code: 0, err: '' })
     await original.broker.close()
     const backup = await start(copy, name)
     await backup.cli(['produce', 't'], 'own\n'.repeat(count))
     await expect
-      .poll(async () => (await backup.cli([...query, '--strict'])).err, {
-        ...PATIENT,
-        timeout: 15_000,
-      })
+      .poll(async () => (await backup.cli(strictly)).err, { ...PATIENT, timeout: 15_000 })
       .toContain('its Iceberg table may differ from the log')
   },
 )
