@@ -294,8 +294,13 @@ export class RaftDriver {
     if (this.#stopped) return
     const { clock, tickMs } = this.#options
     this.#cancelTick = clock.after(tickMs, () => this.#tick())
-    this.#input(() => this.#raft.tick())
-    this.#waiters.tick()
+    const unanswered = this.#waiters.tick()
+    this.#input(() => {
+      this.#raft.tick()
+      // A leader has its own reads in its queue.
+      if (this.#leadership.leading) return
+      for (const id of unanswered) this.#raft.read(id)
+    })
     if (this.#busy) this.#busyTicks += 1
     this.#guard(() => {
       if (this.isStalled && this.#leadership.leader !== NO_NODE) {

@@ -1,12 +1,15 @@
 // Tracks the pending proposals and reads of a Raft driver. Each resolves when its index is applied
-// locally. Each is rejected if leadership is lost or the driver fails or closes. Reads also time
-// out after a number of ticks, because their messages can be lost.
+// locally. Each is rejected if leadership is lost or the driver fails or closes. The messages of a
+// read can be lost, so it is repeated, and times out after a number of ticks.
 import { assert } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { Term } from '../../base/units.ts'
 import type { Entry } from '../../raft/messages.ts'
 import type { Proposed } from '../../raft/raft.ts'
 import type { ReadState } from '../../raft/state.ts'
+
+/** The interval at which a read is repeated until the leader confirms it. */
+const REPEAT_TICKS = 3
 
 interface ProposalWaiter {
   readonly term: Term
@@ -17,7 +20,8 @@ interface ProposalWaiter {
 interface ReadWaiter {
   /** The read index, or null until the leader confirms it. */
   index: number | null
-  ticksLeft: number
+  ticks: number
+  readonly ticksMax: number
   readonly resolve: (index: number) => void
   readonly reject: (error: unknown) => void
 }
@@ -52,7 +56,7 @@ export class RaftWaiters {
     assert(!this.#reads.has(id), 'Two reads share an id')
     assert(ticks > 0, 'Read timeout must be positive')
     return new Promise((resolve, reject) => {
-      this.#reads.set(id, { index: null, ticksLeft: ticks, resolve, reject })
+      this.#reads.set(id, { index: null, ticks: 0, ticksMax: ticks, resolve, reject })
     })
   }
 
@@ -71,10 +75,10 @@ export class RaftWaiters {
     this.#proposals.clear()
   }
 
-  /** Records a read's index. An index of -1 means leadership was lost and rejects the read. */
+  /** Records a read's first answer. An index of -1 means that leadership was lost. */
   confirmed(read: ReadState): void {
     const waiter = this.#reads.get(read.id)
-    if (waiter === undefined) return
+    if (waiter?.index !== null) return
     if (read.index >= 0) {
       waiter.index = read.index
       return
@@ -92,14 +96,17 @@ export class RaftWaiters {
     }
   }
 
-  /** Advances one tick and rejects the reads that have timed out. */
-  tick(): void {
+  /** Advances one tick and rejects the reads that have timed out. Returns the ids to repeat. */
+  tick(): number[] {
+    const unanswered: number[] = []
     for (const [id, read] of this.#reads) {
-      read.ticksLeft -= 1
-      if (read.ticksLeft > 0) continue
-      this.#reads.delete(id)
-      read.reject(retryRead('the leader did not answer'))
+      read.ticks += 1
+      if (read.ticks >= read.ticksMax) {
+        this.#reads.delete(id)
+        read.reject(retryRead('the leader did not answer'))
+      } else if (read.index === null && read.ticks % REPEAT_TICKS === 0) unanswered.push(id)
     }
+    return unanswered
   }
 
   /** Rejects all pending proposals and reads. */

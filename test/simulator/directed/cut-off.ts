@@ -59,6 +59,21 @@ export const CUT_OFF: Scenarios = {
     },
   ),
 
+  'A broker repeats a request to catch up that its link has lost': world({}, async (_, cluster) => {
+    const [controller] = cluster.running.filter(({ broker }) => broker.member.isController)
+    const [other] = cluster.running.filter((machine) => machine !== controller)
+    assert.ok(controller && other)
+    cluster.network.cut(controller.host, other.host, true)
+    let isDone = false
+    const catchingUp = other.broker.log.fresh.catchUp().then(() => (isDone = true))
+    await cluster.sleep(100)
+    cluster.network.reset(controller.host, other.host)
+    cluster.heal()
+    await cluster.sleep(1000)
+    assert.ok(isDone, 'The broker still waits')
+    await catchingUp
+  }),
+
   'A cut-off broker sends its consumers away once they have read its records': world(
     {},
     async ({ topic }, cluster) => {
