@@ -231,8 +231,20 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'commit-unchecked': bug(
     'A commit fails after an abort that',
     'services/transactions/core/shard',
-    "condition === 'broken'",
-    'false',
+    "condition === 'whole'",
+    'true',
+  ),
+  'loss-reported-by-the-check': bug(
+    'A commit that a new producer overtakes',
+    'services/transactions/core/shard',
+    "checkParts(checked) : 'unknown'",
+    "checkParts(checked) : 'unknown'; if (condition.topic) this.#ports.reportLoss(condition)",
+  ),
+  'read-sent-once': bug(
+    'A broker repeats a request to catch up',
+    'cluster/raft/raft-driver',
+    'for (const id of unanswered) this.#raft.read(id)',
+    'void unanswered',
   ),
   'commit-across-gap': bug(
     'A commit fails after the loss of all',

@@ -31,6 +31,7 @@ async function start(limits: Partial<ShardLimits> = {}) {
     writeMarkers: (state) => Promise.resolve(void marked.push(state)),
     background: (work) => void work,
     report: () => undefined,
+    reportLoss: () => undefined,
   }
   const expiry = { expirationMs: 2 * HOUR_MS, expirationCheckMs: HOUR_MS }
   const all = { epochMax: 32_766, bytesMax: 1 << 20, ...expiry, ...limits }

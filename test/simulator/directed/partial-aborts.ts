@@ -1,6 +1,7 @@
 // Transactions of which one partition loses or aborts its part.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
+import { CHECK_BRANCHES } from '../../../src/services/transactions/broker/methods.ts'
 import { Api, type TopicRef } from '../../broker/requests.ts'
 import {
   world,
@@ -107,6 +108,25 @@ const inVersion = (version: number): Scenarios => ({
       await producer.send(it.topic, 'b', [0, 1, 2])
       assert.equal(await producer.end(true), 0)
       assert.deepEqual(await it.committed(coordinator % 3), ['b'])
+    },
+  ),
+
+  [`A commit that a new producer overtakes reports no loss, in version ${version}`]: world(
+    {},
+    async (it, cluster) => {
+      const producer = await it.producer(version)
+      await producer.send(it.topic, 'a', [0, 1, 2])
+      const { peers } = cluster.machine(await producer.coordinator()).broker.member
+      const call = peers.tryCall.bind(peers)
+      peers.tryCall = async (method, ...rest) => {
+        if (Object.is(method, CHECK_BRANCHES)) await cluster.sleep(1000)
+        return call(method, ...rest)
+      }
+      const commit = producer.end(true)
+      await cluster.sleep(100)
+      await it.producer(version)
+      assert.equal(await commit, PRODUCER_FENCED)
+      assert.deepEqual(cluster.logged('transaction.incomplete'), [])
     },
   ),
 

@@ -204,6 +204,7 @@ export class TransactionCoordinator {
       writeMarkers: (state, isOver) => this.#markers.send(state, epoch, isOver),
       background: (work) => supervisor.watch('end a transaction', work),
       report: this.#report,
+      reportLoss: (loss) => ports.telemetry.log('warn', 'transaction.incomplete', { ...loss }),
     }
     return new Shard(writer, shardPorts, {
       epochMax: STATE_LIMITS.epochMax,

@@ -79,10 +79,7 @@ export class Integrity {
       })
       const results = (await Promise.all(calls)).flat()
       const broken = results.find(({ code }) => code === TRANSACTION_ABORTABLE)
-      if (broken !== undefined) {
-        ports.telemetry.log('warn', 'transaction.incomplete', { ...broken.branch })
-        return 'broken'
-      }
+      if (broken !== undefined) return broken.branch
       left = results.flatMap(({ branch, code }) => (code === NONE ? [] : [branch]))
       if (left.length === 0) return 'whole'
       if (ports.clock.monotonicMs() >= deadlineMs) return 'unknown'

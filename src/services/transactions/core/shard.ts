@@ -45,8 +45,15 @@ export interface ShardLimits {
   readonly expirationCheckMs: number
 }
 
-/** Whether all partitions still have their part of a transaction. */
-export type Condition = 'whole' | 'broken' | 'unknown'
+/** Whether all partitions still have their part of a transaction, or the one that lacks it. */
+export type Condition = 'whole' | 'unknown' | Loss
+
+/** A partition that lacks its part. */
+export interface Loss {
+  readonly producerId: number
+  readonly topic: string
+  readonly partition: number
+}
 
 /** The ports that a broker gives a shard. */
 export interface ShardPorts {
@@ -60,6 +67,8 @@ export interface ShardPorts {
   background(work: Promise<unknown>): void
   /** Reports an event, for metrics and logs. */
   report(event: 'commit' | 'abort' | 'timeout' | 'eviction', transactionalId: string): void
+  /** Reports the loss for which a commit has become an abort. */
+  reportLoss(loss: Loss): void
 }
 
 interface Entry {
@@ -196,12 +205,14 @@ export class Shard implements StateMachine {
       if (!commits(state)) return transitions.end(state, request, context)
       // The check says nothing about a transaction that has grown or begun since.
       if (state !== checked || condition === 'unknown') return COORDINATOR_LOAD_IN_PROGRESS
-      if (condition === 'broken') return transitions.timeOut(state, context)
-      return transitions.end(state, request, context)
+      if (condition === 'whole') return transitions.end(state, request, context)
+      return transitions.timeOut(state, context)
     })
     if (!request.commit || typeof outcome === 'number' || outcome.status !== 'PrepareAbort') {
       return outcome
     }
+    // The check alone proves no loss: a transaction that has ended meanwhile fails it too.
+    if (typeof condition === 'object') this.#ports.reportLoss(condition)
     return request.version >= 2 ? ErrorCode.TRANSACTION_ABORTABLE : ErrorCode.PRODUCER_FENCED
   }
 
