@@ -68,6 +68,8 @@ const SETTINGS = {
   'tier.delete.grace.ms': 60_000,
   'tier.restore.window.ms': 300_000,
   'tier.scrub.interval.ms': 600_000,
+  'diskless.collect.interval.ms': 10_000,
+  'intake.receipts.ms': 420_000,
   'producer.id.expiration.ms': 420_000,
   'transaction.max.timeout.ms': 120_000,
   'audit.topic.retention.ms': 420_000,
