@@ -130,8 +130,10 @@ export class PartitionTier {
     const { tierStore, archive } = this.#state.primary
     const isClaimed = await tierStore.confirm()
     const isRemote = log.settings.mayHavePlaceholders === true
-    if (!isClaimed && (isRemote || tierStore.fault !== null))
-      throw new OperatingError('retry', `Cannot open ${this.name} yet: the bucket is not claimed`)
+    if (!isClaimed && (isRemote || tierStore.fault !== null)) {
+      const reason = tierStore.fault ?? 'the bucket is not claimed'
+      throw new OperatingError('retry', `Cannot open ${this.name} yet: ${reason}`)
+    }
     let manifest = await (isClaimed ? archive.fencePredecessors() : archive.refresh())
     if (isRemote && !archive.isSuperseded) {
       await this.#state.context.remote

@@ -53,8 +53,10 @@ export async function promoteCopy(
         'from the copy, or complete it with "stratalog tier mirror --store URL --to URL"',
     )
   }
-  if (tierStore.hold !== null || !(await tierStore.confirm()))
-    throw new OperatingError('retry', `${prefix} yet: ${tierStore.hold ?? 'it is not claimed'}`)
+  if (tierStore.hold !== null || !(await tierStore.confirm())) {
+    const reason = tierStore.hold ?? tierStore.fault ?? 'it is not claimed'
+    throw new OperatingError('retry', `${prefix} yet: ${reason}`)
+  }
   const floor = context.remote?.segments().floor() ?? 0
   const archived = { ...own, floor, generation: context.generation() }
   await archive.refresh()

@@ -158,7 +158,10 @@ export class Placement {
     const bucket = this.#deps.tiering?.tier.stores.find((store) => store.name === name)
     if (bucket === undefined) throw new OperatingError('refused', `There is no store ${name}`)
     const unusable = (): OperatingError =>
-      new OperatingError('retry', bucket.hold ?? `The store ${name} is not claimed yet`)
+      new OperatingError(
+        'retry',
+        bucket.hold ?? bucket.fault ?? `The store ${name} is not claimed yet`,
+      )
     if (!bucket.claimed || bucket.hold !== null) throw unusable()
     return {
       store: abortable(bucket.storeOf(this.#topicId), this.#signal),

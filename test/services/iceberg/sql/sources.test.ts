@@ -69,7 +69,7 @@ test.each([0, 3])(
     const backup = await start(copy, name)
     await backup.cli(['produce', 't'], 'own\n'.repeat(count))
     await expect
-      .poll(async () => (await backup.cli(strictly)).err, { ...PATIENT, timeout: 15_000 })
-      .toContain('its Iceberg table may differ from the log')
+      .poll(async () => (await backup.cli(strictly)).err, PATIENT)
+      .toMatch(/its Iceberg table may differ from the log.*ahead/)
   },
 )
