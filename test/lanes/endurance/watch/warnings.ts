@@ -16,6 +16,7 @@ const SOURCE_AWAY = [`${LINK}: unready`, `${LINK}: unreachable`]
 /** A paused process leaves its TLS handshakes unfinished. */
 const HANDSHAKE = 'connection rejected'
 const CUT = 'the cut for restores is not advancing'
+const REPEAT = 'webhook repeats an event whose record is missing'
 
 const BROKER_AWAY = [
   'cannot reach a broker',
@@ -64,6 +65,7 @@ const STORE_AWAY = [
   'cannot write the order of diskless topics',
   'cannot remove archives of deleted topics',
   'cannot update an Iceberg table',
+  `${REPEAT}: unreadable`,
   ...SOURCE_AWAY,
   CUT,
 ]
@@ -105,9 +107,17 @@ export function warningsOf(log: string): Warning[] {
     .split('\n')
     .filter((line) => /^\{.*"level":"(warn|error|fatal)"/.test(line))
     .map((line) => {
-      const { time, event, kind } = JSON.parse(line) as Record<'time' | 'event' | 'kind', string>
-      return { atMs: Date.parse(time), message: event === LINK ? `${event}: ${kind}` : event, line }
+      const fields = JSON.parse(line) as Fields
+      return { atMs: Date.parse(fields.time), message: messageOf(fields), line }
     })
+}
+
+type Fields = Record<'time' | 'event' | 'kind' | 'why', string>
+
+/** Adds the cause to an event of which a fault explains only some causes. */
+function messageOf({ event, kind, why }: Fields): string {
+  if (event === LINK) return `${event}: ${kind}`
+  return event === REPEAT && why.includes('s3://') ? `${event}: unreadable` : event
 }
 
 /** Whether one of the faults explains a warning. */
