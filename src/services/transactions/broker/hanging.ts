@@ -10,12 +10,13 @@
 import { forEachInSteps, inSlices, type Steps } from '../../../base/slices.ts'
 import type { Cancel } from '../../../ports/clock.ts'
 import type { Partition } from '../../../replication/partition.ts'
+import type { Branch } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { Grants } from './grants.ts'
 import type { Integrity } from './integrity.ts'
 import type { MarkerWriter } from './marker-writer.ts'
-import { FIND_BRANCHES, type Branch } from './methods.ts'
+import { FIND_BRANCHES } from './methods.ts'
 
 /** Interval of the scans. */
 const SCAN_MS = 1000

@@ -16,10 +16,9 @@ import { gapEnd } from '../../../log/partition/transactions.ts'
 import type { Partition } from '../../../replication/partition.ts'
 import { GAP_OFFSETS_MIN } from '../../../tier/bucket/offset-gap.ts'
 import type { Condition } from '../core/shard.ts'
-import type { Producer, Transaction } from '../core/state.ts'
+import type { Branch, Producer, Transaction } from '../core/state.ts'
 import type { TransactionDeps } from './context.ts'
-import { CHECK_BRANCHES, REVOKE_BRANCHES } from './methods.ts'
-import type { Branch, Revocation, Revoked } from './methods.ts'
+import { CHECK_BRANCHES, REVOKE_BRANCHES, type Revocation, type Revoked } from './methods.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER, TRANSACTION_ABORTABLE } = ErrorCode
 

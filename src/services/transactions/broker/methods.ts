@@ -12,7 +12,7 @@ import type { PeerMethod } from '../../../peer/calls.ts'
 import { peerMethod } from '../../../peer/methods.ts'
 import type { Appended } from '../../../ports/upstream.ts'
 import type { Field } from '../../../wire/schema.ts'
-import type { Producer, TopicPartitions } from '../core/state.ts'
+import type { Branch, Producer, TopicPartitions } from '../core/state.ts'
 
 /** A producer with its transactional id. */
 export interface Session extends Producer {
@@ -35,13 +35,6 @@ export interface Membership {
   readonly code: number
   readonly stamp: number
   readonly topics: readonly TopicPartitions[]
-}
-
-/** A producer's transaction on one partition. */
-export interface Branch {
-  readonly producerId: number
-  readonly topic: string
-  readonly partition: number
 }
 
 /** A marker for one partition. */

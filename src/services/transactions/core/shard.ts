@@ -17,7 +17,7 @@ import { checkChange } from './invariants.ts'
 import { decodeRecord, encodeRecord } from './records.ts'
 import * as transitions from './state.ts'
 import { isIdle, isPrepared } from './state.ts'
-import type { Context, Producer, Step, Transaction } from './state.ts'
+import type { Branch, Context, Producer, Step, Transaction } from './state.ts'
 
 const { CONCURRENT_TRANSACTIONS, COORDINATOR_NOT_AVAILABLE, NONE } = ErrorCode
 const { COORDINATOR_LOAD_IN_PROGRESS } = ErrorCode
@@ -46,14 +46,7 @@ export interface ShardLimits {
 }
 
 /** Whether all partitions still have their part of a transaction, or the one that lacks it. */
-export type Condition = 'whole' | 'unknown' | Loss
-
-/** A partition that lacks its part. */
-export interface Loss {
-  readonly producerId: number
-  readonly topic: string
-  readonly partition: number
-}
+export type Condition = 'whole' | 'unknown' | Branch
 
 /** The ports that a broker gives a shard. */
 export interface ShardPorts {
@@ -68,7 +61,7 @@ export interface ShardPorts {
   /** Reports an event, for metrics and logs. */
   report(event: 'commit' | 'abort' | 'timeout' | 'eviction', transactionalId: string): void
   /** Reports the loss for which a commit has become an abort. */
-  reportLoss(loss: Loss): void
+  reportLoss(loss: Branch): void
 }
 
 interface Entry {

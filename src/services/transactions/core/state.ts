@@ -31,6 +31,13 @@ export interface Producer {
   readonly producerEpoch: number
 }
 
+/** A producer's transaction on one partition. */
+export interface Branch {
+  readonly producerId: number
+  readonly topic: string
+  readonly partition: number
+}
+
 /** Some partitions of a topic. */
 export interface TopicPartitions {
   readonly topic: string

@@ -10,10 +10,9 @@ import { Operation, ResourceType } from '../../../../security/acl/acl.ts'
 import { LISTED_MAX, type Part } from '../../../groups/broker/admin/part.ts'
 import { compareByPartition } from '../../../groups/core/progress.ts'
 import type { OpenBranch } from '../../core/blockers.ts'
-import type { Transaction } from '../../core/state.ts'
+import type { Branch, Transaction } from '../../core/state.ts'
 import type { HangingTransaction, LiveTransaction } from '../../ports/admin.ts'
 import type { TransactionRow } from '../../ports/admin.ts'
-import type { Branch } from '../methods.ts'
 
 const { TOPIC, TRANSACTIONAL_ID } = ResourceType
 

@@ -10,8 +10,8 @@ import { gather, placeOf } from '../../../groups/broker/admin/gather.ts'
 import { compareByPartition } from '../../../groups/core/progress.ts'
 import type { Window } from '../../../groups/ports/admin.ts'
 import { blockersOf } from '../../core/blockers.ts'
+import type { Branch } from '../../core/state.ts'
 import type * as api from '../../ports/admin.ts'
-import type { Branch } from '../methods.ts'
 import type { Open } from './coordinated.ts'
 
 const LIST = task('transactions.list', ({ admin }, _: null) => admin.transactions.list())
