@@ -257,14 +257,12 @@ function continueTransfer(s: State): void {
   else sendAppend(s, to, true)
 }
 
-/** Queues a read for the next round. Returns false if the queue is full. */
+/** Queues a read for the next round, unless it waits already. Returns false without room. */
 export function queueRead(s: State, read: PendingRead): boolean {
   assert(s.role === 'leader', 'Only a leader confirms reads')
-  const waiting = s.readRounds.reduce(
-    (sum, round) => sum + round.reads.length,
-    s.queuedReads.length,
-  )
-  if (waiting >= s.options.readsMax) return false
+  const waiting = s.readRounds.flatMap((round) => round.reads).concat(s.queuedReads)
+  if (waiting.some(({ id, from }) => id === read.id && from === read.from)) return true
+  if (waiting.length >= s.options.readsMax) return false
   s.queuedReads.push(read)
   return true
 }

@@ -6,6 +6,7 @@ import type { RaftDriverOptions } from '../../src/cluster/raft/raft-driver.ts'
 import { RaftDriver } from '../../src/cluster/raft/raft-driver.ts'
 import { RaftStorage } from '../../src/cluster/raft/raft-storage.ts'
 import { membership } from '../../src/raft/membership.ts'
+import type { Message } from '../../src/raft/messages.ts'
 import { CrashDisk } from './crash-disk.ts'
 import { TestClock, bytesOf, storageOptions } from './raft-support.ts'
 
@@ -22,6 +23,7 @@ class Trio {
   readonly peers = new Map<number, Peer>()
   readonly clock = new TestClock()
   readonly cut = new Set<number>()
+  withholds = (_message: Message): boolean => false
 
   async start(id: number, disk = new CrashDisk(), more: Partial<RaftDriverOptions> = {}) {
     const options = storageOptions(disk)
@@ -50,6 +52,7 @@ class Trio {
       keepEntries: 2,
       send: (message) => {
         if (this.cut.has(message.from) || this.cut.has(message.to)) return
+        if (this.withholds(message)) return
         queueMicrotask(() => this.peers.get(message.to)?.driver.receive(message))
       },
       apply: (entry) => applied.push(text.decode(entry.data)),
@@ -179,5 +182,41 @@ test('RaftDriver.transferLeadership() hands over without a gap in terms', async 
   expect(trio.peer(leader).driver.transferLeadership(next)).toBe(true)
   await trio.until(() => trio.leader() === next)
   expect(trio.peer(next).driver.leadership.leading).toBe(true)
+  await trio.close()
+})
+
+/** Returns a follower that knows the leader. */
+async function followerOf(trio: Trio): Promise<{ id: number; driver: RaftDriver }> {
+  const id = IDS.find((one) => one !== trio.leader()) ?? 0
+  const { driver } = trio.peer(id)
+  await trio.until(() => driver.leadership.leader === trio.leader())
+  return { id, driver }
+}
+
+test('The repeats of a read take no more room at the leader', async () => {
+  const trio = await three()
+  const leader = trio.peer(trio.leader()).driver
+  const { driver } = await followerOf(trio)
+  const late: Message[] = []
+  trio.withholds = (message) => message.type === 'read' && late.push(message) > 0
+  const reads = Array.from({ length: 8 }, () => driver.read())
+  await trio.until(() => late.length >= 3 * reads.length)
+  for (const message of late) leader.receive(message)
+  await expect(Promise.all([...reads, leader.read()])).resolves.toHaveLength(9)
+  await trio.close()
+})
+
+test('A follower that becomes the leader repeats its lost read', async () => {
+  const trio = await three()
+  const { id, driver } = await followerOf(trio)
+  trio.withholds = ({ type }) => type === 'read'
+  let outcome: unknown = 'waiting'
+  void driver.read().then(
+    () => (outcome = 'answered'),
+    (error: unknown) => (outcome = error),
+  )
+  expect(trio.peer(trio.leader()).driver.transferLeadership(id)).toBe(true)
+  await trio.until(() => outcome !== 'waiting')
+  expect(outcome).toBe('answered')
   await trio.close()
 })

@@ -27,6 +27,10 @@ export const RAFT_MUTANTS: Readonly<Record<string, Mutant>> = {
   ],
   // Commits entries of earlier terms by counting replicas (figure 8 of the Raft paper).
   'commit-old-term': [edit('leader.ts', 'if (s.log.termAt(index) !== s.term) return false', '')],
+  // Lets a new read join a round that has begun, as only a repeat may.
+  'read-joins-round': [
+    edit('leader.ts', 's.queuedReads.push(', ';(s.readRounds[0]?.reads ?? s.queuedReads).push('),
+  ],
   // Accepts a heartbeat's commit index without checking that the logs match.
   'commit-unmatched': [
     edit(

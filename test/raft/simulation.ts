@@ -361,6 +361,9 @@ export class Simulation {
   }
 
   #read(node: Node): void {
+    // A driver repeats the reads that have no answer yet.
+    const [unanswered] = [...node.reads.keys()].slice(-1)
+    if (unanswered !== undefined) node.raft?.read(unanswered)
     const id = this.counters.steps
     if (node.raft?.read(id) === true) node.reads.set(id, this.checker.maxCommitted)
   }

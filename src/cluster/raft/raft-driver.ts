@@ -297,8 +297,6 @@ export class RaftDriver {
     const unanswered = this.#waiters.tick()
     this.#input(() => {
       this.#raft.tick()
-      // A leader has its own reads in its queue.
-      if (this.#leadership.leading) return
       for (const id of unanswered) this.#raft.read(id)
     })
     if (this.#busy) this.#busyTicks += 1
