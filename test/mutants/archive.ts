@@ -78,6 +78,11 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#backlogOf(manifest).from',
     'Infinity',
   ),
+  'index-keeps-unlisted-rows': indexer(
+    'forgets the row of a segment',
+    'tier/times/indexer',
+    'atMs < startMs - WAIT_MS',
+  ),
   'scrubber-reads-offline-class': scrubber(
     'reads cold classes only with their own budget',
     SCAN,

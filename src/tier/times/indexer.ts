@@ -4,7 +4,6 @@
 //
 // The pass goes past damaged and offline segments, and tries them again after a day.
 import { equalBytes } from '../../base/bytes.ts'
-import { Cache } from '../../base/collections/cache.ts'
 import { isOffline } from '../../base/errors.ts'
 import { KiB, MiB } from '../../base/units.ts'
 import type { TimeRun } from '../../log/state/time-bounds.ts'
@@ -71,8 +70,8 @@ export class Indexer {
   steps = 0
   readonly #deps: Deps & MeterDeps
   readonly #shared: Indexing
-  /** The rows of uploads, until the index has them. */
-  readonly #measured = new Cache<string, BlockTimes>({ entriesMax: MEASURED_MAX })
+  /** The rows of uploads, until the index has them or their segments have gone without a step. */
+  readonly #measured = new Map<string, { readonly times: BlockTimes; readonly atMs: number }>()
   /** The manifests of the last step and of the last poll. */
   #indexed: Manifest | null = null
   #polled: Manifest | null = null
@@ -99,7 +98,8 @@ export class Indexer {
   /** Takes the result of an upload's meter. */
   add(entry: SegmentEntry, meter: TimeMeter): void {
     const times = meter.finish(entry.dataLength)
-    if (times !== null) this.#measured.set(segmentId(entry), times)
+    if (times === null || this.#measured.size >= MEASURED_MAX) return
+    this.#measured.set(segmentId(entry), { times, atMs: this.#deps.clock.monotonicMs() })
   }
 
   /**
@@ -142,6 +142,9 @@ export class Indexer {
     } finally {
       if (isPassing) shared.freeMs = startMs + (1 - this.#leftBytes / bytes) * STEP_MS
     }
+    // Retention and compaction can remove a segment before its step. A young row may yet be listed.
+    for (const [id, { atMs }] of this.#measured)
+      if (atMs < startMs - WAIT_MS) this.#measured.delete(id)
     if (startMs >= this.#roundMs + DAY_MS) this.#roundMs = startMs
     this.#indexed = archive.manifest
     this.#polled = null
@@ -223,7 +226,7 @@ export class Indexer {
     let hasTriedAll = true
     for (const entry of entries.toReversed()) {
       const id = segmentId(entry)
-      let row = entry.dataLength === 0 ? [] : this.#measured.peek(id)
+      let row = entry.dataLength === 0 ? [] : this.#measured.get(id)?.times
       for (const { segments } of sources) row ??= segments.get(id)
       if (row === undefined || (this.#shared.readsCold && row.length < entry.blocks.length)) {
         const isUntried = entry.base < this.#failedFrom

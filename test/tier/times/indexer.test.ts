@@ -1,5 +1,6 @@
 // The pass over an archive of an earlier release, and the upkeep of the index.
 import { describe, expect, test } from 'vitest'
+import { must } from '../../../src/base/assert.ts'
 import { Prng } from '../../../src/base/prng.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
 import { hex } from '../../../src/base/bytes.ts'
@@ -7,6 +8,7 @@ import { MiB, offset } from '../../../src/base/units.ts'
 import { timesKey } from '../../../src/tier/keys.ts'
 import { trimmed } from '../../../src/tier/manifest/change.ts'
 import { copyIndex } from '../../../src/tier/times/copy.ts'
+import { WAIT_MS } from '../../../src/tier/times/indexer.ts'
 import { decodeIndex, encodeIndex } from '../../../src/tier/times/time-index.ts'
 import { crypto } from '../../log/batches.ts'
 import { SimBucket } from '../../sim/object-store.ts'
@@ -110,6 +112,28 @@ describe('Indexer', () => {
       false,
       true,
     ])
+  })
+
+  test.each([
+    ['keeps', WAIT_MS / 2, 0],
+    ['forgets', 2 * WAIT_MS, 1],
+  ])('%s the row of a segment that no manifest has listed for %i ms', async (_, ms, count) => {
+    const [bed, twin] = [new TimesFixture(), new TimesFixture()]
+    const [key = ''] = await twin.days(0)
+    const entry = must(twin.manifest.entries[0], 'An entry')
+    const meter = bed.indexer.meter()
+    await meter.push(must(twin.bucket.peek(key), 'An object').subarray(0, entry.dataLength))
+    bed.indexer.add(entry, meter)
+    await bed.segment({ times: [DAY_MS], size: MiB })
+    await bed.pass(ms)
+    await bed.index(3, 1_000)
+    expect(downloads(bed)).toHaveLength(1)
+    const archive = { manifest: twin.manifest, store: twin.store, loadPage: twin.reader.loadPage }
+    for (let i = 0; i < 3; i++) {
+      await bed.pass(DAY_MS)
+      await twin.run(bed.indexer.step(archive))
+    }
+    expect(downloads(twin)).toHaveLength(count)
   })
 
   test('takes no refusal for an empty index, nor does a copy, but a reader goes on', async () => {
