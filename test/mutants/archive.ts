@@ -79,7 +79,7 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'Infinity',
   ),
   'index-keeps-unlisted-rows': indexer(
-    'forgets the row of a segment',
+    '%s the row of a segment',
     'tier/times/indexer',
     'atMs < startMs - WAIT_MS',
   ),
