@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import type { Fault } from '../lanes/endurance/faults.ts'
 import { Jobs, Reading, Tally, itemOf } from '../lanes/endurance/load/tally.ts'
+import { MACHINE } from '../lanes/endurance/watch/gauges.ts'
 import { hasGrown, levelsOf, type Sample } from '../lanes/endurance/watch/levels.ts'
 import { plot } from '../lanes/endurance/watch/plot.ts'
 import { isExplained, warningsOf } from '../lanes/endurance/watch/warnings.ts'
@@ -44,15 +45,15 @@ test('Jobs finds a job that is left out, and one that comes after its settlement
   expect(() => jobs.delivered(5, 400)).toThrow('came again')
 })
 
-test('levelsOf() finds a leak and a rising p99, but not a cache that fills', () => {
+test('levelsOf() finds a leak and a rising p99, but not a filling cache or a slow machine', () => {
   const samples = Array.from({ length: 120 }, (_, minute): Sample => {
     const memory = { leak: 100 + minute / 3, cache: 10 * Math.min(minute, 25) }
     const latenciesMs = { steady: [5, 9], rising: [5, minute] }
-    return { minute, gauges: { Memory: memory }, latenciesMs }
+    return { minute, gauges: { Memory: memory, [MACHINE]: { machine: minute } }, latenciesMs }
   })
   const grown = levelsOf(samples, 120).filter(hasGrown)
   expect(grown.map(({ subject }) => subject)).toEqual(['leak', 'rising'])
-  expect(plot(samples, 120).match(/<polyline points="\d/g)).toHaveLength(4)
+  expect(plot(samples, 120).match(/<polyline points="\d/g)).toHaveLength(5)
 })
 
 test('isExplained() needs a fault of the right kind at the right time', () => {

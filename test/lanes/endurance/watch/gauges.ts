@@ -9,6 +9,9 @@ import { EAST, WEST, type Fixture } from '../fixture.ts'
 
 /** The audit files take longer than a run to fill their smallest retention, so that judges them. */
 export const AUDIT = 'Audit files, MiB'
+/** Tells a machine that slows down from a product that does. It excuses no other quantity. */
+export const MACHINE = 'A fixed job, µs'
+const JOB = JSON.stringify(Array.from({ length: 2000 }, (_, id) => ({ id, text: `item ${id}` })))
 const HEAP = /^stratalog_heap_bytes\{kind="(used|external)"\} (\d+)/gm
 
 /** Values by quantity and then by subject, such as `gauges['Memory, MiB']['east-3']`. */
@@ -31,6 +34,13 @@ async function usageOf(
   return usage
 }
 
+/** Returns the time of about a millisecond of work, which is too short to disturb the load. */
+function timeJob(): number {
+  const startMs = performance.now()
+  JSON.stringify(JSON.parse(JOB))
+  return (performance.now() - startMs) * 1000
+}
+
 /** Returns the function that measures. CPU is the mean since its last call. */
 export function gaugesOf(site: Fixture): () => Promise<Gauges> {
   const used = new Map<number, { cpuMs: number; atMs: number }>()
@@ -39,6 +49,7 @@ export function gaugesOf(site: Fixture): () => Promise<Gauges> {
     const set = (quantity: string, subject: string, value: number): void => {
       ;(gauges[quantity] ??= {})[subject] = Math.round(value * 10) / 10
     }
+    set(MACHINE, 'machine', timeJob())
     for (const name of SURVIVORS) {
       const pid = site.pidOf(name)
       if (pid === undefined) continue

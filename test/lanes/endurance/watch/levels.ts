@@ -2,7 +2,7 @@
 // the second, because caches and retention fill up during the first.
 import { median } from '../../../bench/report.ts'
 import { AUDIT_RETENTION_MIB } from '../fixture.ts'
-import { AUDIT, type Gauges } from './gauges.ts'
+import { AUDIT, MACHINE, type Gauges } from './gauges.ts'
 
 /** The growth that still counts as level. */
 export const GROWTH_MAX = 1.1
@@ -57,6 +57,6 @@ export function levelsOf(samples: readonly Sample[], minutes: number): Level[] {
   )
 }
 
-/** Whether a series has grown too much, or has no late value. */
+/** Whether a series of the product has grown too much, or has no late value. */
 export const hasGrown = ({ quantity, early, late }: Level): boolean =>
-  !(late <= (quantity === AUDIT ? AUDIT_RETENTION_MIB : early * GROWTH_MAX))
+  quantity !== MACHINE && !(late <= (quantity === AUDIT ? AUDIT_RETENTION_MIB : early * GROWTH_MAX))
