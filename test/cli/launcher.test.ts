@@ -141,6 +141,15 @@ describe('bin/stratalog', () => {
     expect(call(bin, [], path).err).toMatch(/too old; install Node 22\.18 or newer\n$/)
   })
 
+  test("limits a gateway's malloc arenas, unless the user has chosen a number", async () => {
+    const code = "process.stdout.write(process.env.MALLOC_ARENA_MAX ?? '')\n"
+    const bin = await install('clone', 'src/cli/main.ts', code)
+    await linkNode('clone/node_modules/.bin')
+    expect(call(bin, ['gateway'], { MALLOC_ARENA_MAX: '' }).out).toBe('2')
+    expect(call(bin, ['gateway'], { MALLOC_ARENA_MAX: '8' }).out).toBe('8')
+    expect(call(bin, ['start'], { MALLOC_ARENA_MAX: '' }).out).toBe('')
+  })
+
   test('explains a missing entry file and an unknown runtime', async () => {
     const bin = await install('clone', 'src/other.ts')
     expect(call(bin, [])).toMatchObject({ code: 2 })
