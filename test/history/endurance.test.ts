@@ -1,6 +1,5 @@
 // Shows that the checkers of the endurance lane can fail.
 import { expect, test } from 'vitest'
-import type { Fault } from '../lanes/endurance/faults.ts'
 import { Jobs, Reading, Tally, itemOf } from '../lanes/endurance/load/tally.ts'
 import { MACHINE } from '../lanes/endurance/watch/gauges.ts'
 import { hasGrown, levelsOf, type Sample } from '../lanes/endurance/watch/levels.ts'
@@ -66,18 +65,4 @@ test('isExplained() needs a fault of the right kind at the right time', () => {
     )
   expect(explained('store is down')).toEqual([false, true, false])
   expect(explained('kill a broker')).toEqual([false, false, false])
-})
-
-test('isExplained() lets a pause explain only the timeout of an order object', () => {
-  const event = 'cannot write the order of diskless topics'
-  const log = ['s3://bucket has not answered within 451 ms', 'Access denied'].map((reason) =>
-    JSON.stringify({ level: 'warn', time: new Date(15_000), event, reason }),
-  )
-  const explained = (kind: Fault['kind']): boolean[] =>
-    warningsOf(log.join('\n')).map((one) =>
-      isExplained(one, [{ kind, fromMs: 10_000, toMs: 20_000 }]),
-    )
-  expect(explained('pause a broker')).toEqual([true, false])
-  expect(explained('store has errors')).toEqual([true, true])
-  expect(explained('kill a broker')).toEqual([false, false])
 })

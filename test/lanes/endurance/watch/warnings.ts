@@ -16,7 +16,6 @@ const SOURCE_AWAY = [`${LINK}: unready`, `${LINK}: unreachable`]
 /** A paused process leaves its TLS handshakes unfinished. */
 const HANDSHAKE = 'connection rejected'
 const CUT = 'the cut for restores is not advancing'
-const ORDER = 'cannot write the order of diskless topics'
 const REPEAT = 'webhook repeats an event whose record is missing'
 
 const BROKER_AWAY = [
@@ -63,8 +62,7 @@ const STORE_AWAY = [
   'cannot read',
   'cannot upload a pack',
   'cannot collect packs',
-  ORDER,
-  `${ORDER}: timeout`,
+  'cannot write the order of diskless topics',
   'cannot remove archives of deleted topics',
   'cannot update an Iceberg table',
   `${REPEAT}: unreadable`,
@@ -79,8 +77,7 @@ const EXPLAINED: Readonly<Record<Fault['kind'], readonly string[]>> = {
   'kill two brokers': NO_QUORUM,
   'restart a broker': BROKER_AWAY,
   // A leader that wakes up finds its writes stalled, before it learns of its successor.
-  // A pause can also outlast the 15 seconds of an upload.
-  'pause a broker': [...BROKER_AWAY, 'partitions cannot accept writes', `${ORDER}: timeout`],
+  'pause a broker': [...BROKER_AWAY, 'partitions cannot accept writes'],
   'kill a client side': SOURCE_AWAY,
   'pause a client side': [...SOURCE_AWAY, HANDSHAKE],
   'damage a file': DAMAGE,
@@ -115,12 +112,11 @@ export function warningsOf(log: string): Warning[] {
     })
 }
 
-type Fields = Record<'time' | 'event' | 'kind' | 'why' | 'reason', string>
+type Fields = Record<'time' | 'event' | 'kind' | 'why', string>
 
 /** Adds the cause to an event of which a fault explains only some causes. */
-function messageOf({ event, kind, why, reason }: Fields): string {
+function messageOf({ event, kind, why }: Fields): string {
   if (event === LINK) return `${event}: ${kind}`
-  if (event === ORDER && reason.includes('has not answered')) return `${event}: timeout`
   return event === REPEAT && why.includes('s3://') ? `${event}: unreadable` : event
 }
 
