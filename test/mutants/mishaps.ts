@@ -118,6 +118,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#heads.set(tier, head)',
     ';',
   ),
+  'order-blames-store-for-pause': testedIn('services/diskless/faults')(
+    'a broker does not blame the store',
+    'services/diskless/broker/pack-stores',
+    '!isLate || this.#isClosed',
+    'true',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

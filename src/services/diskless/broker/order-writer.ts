@@ -274,7 +274,7 @@ export class OrderWriter {
         if (!isLoss(error)) throw error
       })
       if (bytes === undefined) return 'lost'
-      if (isPrimary) await this.#stores.send(this.bucket, key, bytes)
+      if (isPrimary) await this.#stores.sendPatiently(this.bucket, key, bytes)
       return isPrimary ? 'here' : 'elsewhere'
     }
     const at = await packs.fill(stored, isPrimary ? FETCHES_MAX : 1, fetch)
@@ -306,7 +306,7 @@ export class OrderWriter {
       atMs: Math.floor(clock.wallMs()),
     }
     const { key, bytes } = encodeOrder(crypto, name, pieces)
-    await this.#stores.send(this.bucket, key, bytes)
+    await this.#stores.sendPatiently(this.bucket, key, bytes)
     return true
   }
 

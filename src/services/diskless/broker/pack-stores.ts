@@ -189,6 +189,22 @@ export class PackStores {
     free(found.bytes)
   }
 
+  /**
+   * Like `send`, for an object that no client waits for. A pause of this broker can use up the
+   * time, so only a second timeout counts against the store.
+   */
+  async sendPatiently(bucket: ClaimedStore, key: string, bytes: Uint8Array): Promise<void> {
+    const { clock } = this.#broker.ports
+    const dueMs = clock.monotonicMs() + UPLOAD_MS
+    try {
+      await this.send(bucket, key, bytes)
+    } catch (error) {
+      const isLate = error instanceof OperatingError && clock.monotonicMs() >= dueMs
+      if (!isLate || this.#isClosed) throw error
+      await this.send(bucket, key, bytes)
+    }
+  }
+
   /** Writes and reads a pack without batches, which the collector deletes. Returns the failure. */
   async probe(bucket: ClaimedStore): Promise<string | null> {
     const { member, ports } = this.#broker
