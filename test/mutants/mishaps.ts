@@ -124,6 +124,11 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     '!isLate || this.#isClosed',
     'true',
   ),
+  'order-repeats-without-claim': testedIn('services/diskless/faults')(
+    'a broker that wakes after a restore',
+    'services/diskless/broker/pack-stores',
+    '!(await bucket.confirm())',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

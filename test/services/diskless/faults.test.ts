@@ -4,7 +4,8 @@ import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { ORDER_PREFIX } from '../../../src/tier/keys.ts'
 import type { StoreRequest } from '../../sim/store-faults.ts'
-import { clientNear, withFixture } from './support.ts'
+import { restoreTo } from '../../simulator/restored.ts'
+import { clientNear, withFixture, type Fixture } from './support.ts'
 
 test('a producer leaves a stand-in whose era has fallen behind', () =>
   withFixture({ settings: { 'diskless.collect.interval.ms': '1000' } }, async (site) => {
@@ -31,27 +32,44 @@ test('a producer leaves a stand-in whose era has fallen behind', () =>
   }))
 
 const ORDER_FAILS = 'cannot write the order of diskless topics'
+const ALONE = { brokers: 1, replicas: [[1]], settings: { 'tier.snapshot.interval.ms': '1000' } }
+
+/** Pauses the broker for 17 seconds, before an upload of the order has left it. */
+async function pauseInUpload({ cluster, client, topic }: Fixture): Promise<void> {
+  const machine = cluster.machine(1)
+  cluster.bucket.faults.plan(({ operation, key }) => {
+    if (operation !== 'put' || !key.startsWith(ORDER_PREFIX)) return null
+    machine.pause()
+    return 'mute'
+  })
+  await client.produce(topic, ['a'])
+  await cluster.until(() => machine.state === 'paused')
+  await cluster.sleep(17_000)
+}
 
 test('a broker does not blame the store for its own pause', () =>
-  withFixture({ brokers: 1, replicas: [[1]] }, async ({ cluster, client, topic }) => {
-    const machine = cluster.machine(1)
-    // The request has not left the process when that stops.
-    cluster.bucket.faults.plan(({ operation, key }) => {
-      if (operation !== 'put' || !key.startsWith(ORDER_PREFIX)) return null
-      machine.pause()
-      return 'mute'
-    })
-    await client.produce(topic, ['a'])
-    await cluster.until(() => machine.state === 'paused')
-    await cluster.sleep(17_000)
-    machine.resume()
+  withFixture(ALONE, async (site) => {
+    const { cluster } = site
+    await pauseInUpload(site)
+    cluster.machine(1).resume()
     await cluster.sleep(10_000)
     expect(cluster.logged(ORDER_FAILS)).toEqual([])
     expect(cluster.bucket.keys(ORDER_PREFIX)).toHaveLength(1)
   }))
 
+test('a broker that wakes after a restore repeats no upload of the order', () =>
+  withFixture(ALONE, async (site) => {
+    const { cluster } = site
+    await pauseInUpload(site)
+    await restoreTo(cluster, cluster.addMachine(), cluster.bucket.connect(), {})
+    const before = cluster.bucket.keys(ORDER_PREFIX)
+    cluster.machine(1).resume()
+    await cluster.sleep(10_000)
+    expect(cluster.bucket.keys(ORDER_PREFIX)).toEqual(before)
+  }))
+
 test('a broker reports a store that answers no upload of the order', () =>
-  withFixture({ brokers: 1, replicas: [[1]] }, async ({ cluster, client, topic }) => {
+  withFixture(ALONE, async ({ cluster, client, topic }) => {
     const mute = ({ key }: StoreRequest): 'mute' | null =>
       key.startsWith(ORDER_PREFIX) ? 'mute' : null
     // A plan ends with its first fault.

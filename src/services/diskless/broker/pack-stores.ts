@@ -200,7 +200,8 @@ export class PackStores {
       await this.send(bucket, key, bytes)
     } catch (error) {
       const isLate = error instanceof OperatingError && clock.monotonicMs() >= dueMs
-      if (!isLate || this.#isClosed) throw error
+      // A restore may have taken the bucket during the pause.
+      if (!isLate || this.#isClosed || !(await bucket.confirm())) throw error
       await this.send(bucket, key, bytes)
     }
   }
