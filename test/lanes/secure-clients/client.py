@@ -6,7 +6,7 @@ import uuid
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from aiokafka.errors import TopicAuthorizationFailedError
-from confluent_kafka import Consumer, KafkaError, Producer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
 
 with open(sys.argv[2]) as file:
     settings = dict(line.strip().split("=", 1) for line in file)
@@ -18,7 +18,10 @@ def librdkafka():
     errors = []
     producer = Producer(settings)
     for topic in ("orders", "payroll"):
-        producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error and error.code()))
+        try:
+            producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error and error.code()))
+        except KafkaException as refusal:  # librdkafka raises if the topic's metadata is there before the record
+            errors.append(refusal.args[0].code())
         producer.flush()
     assert errors == [None, KafkaError.TOPIC_AUTHORIZATION_FAILED], errors
     consumer = Consumer({**settings, "group.id": name, "auto.offset.reset": "earliest"})
