@@ -164,4 +164,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'tier/repair/distrust',
     'originals.has(nameOf(one))',
   ),
+  'read-misses-deleted-archive': testedIn('simulator/regressions')(
+    'A read that outlasts its topic',
+    'replication/read/partition-view',
+    'if (!this.log.closed) this.#store',
+    'this.#store',
+  ),
 }

@@ -1,6 +1,7 @@
 // Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
 // bug is reduced to the steps that cause it.
 import { expect, test } from 'vitest'
+import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset as at } from '../../src/base/units.ts'
 import { planUpload } from '../../src/tier/upload/plan.ts'
@@ -211,4 +212,61 @@ test(
     await it.moveTo([2])
     expect(await it.values()).toEqual(['c'])
   }),
+)
+
+test(
+  'A follower heals if a full disk deleted the only segment that it had stored',
+  scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
+    const machine = cluster.machine(2)
+    await it.produce('a')
+    await it.caughtUp(2)
+    await machine.stop()
+    await machine.start()
+    await it.caughtUp(2)
+    const free = machine.disk.faults.fill('')
+    await cluster.sleep(6000)
+    await it.produce('b')
+    await deleteRecords(it, 1)
+    await cluster.until(() => cluster.logged('save the log start').length > 0)
+    machine.kill()
+    free()
+    await machine.start()
+    await it.caughtUp(2)
+    expect(cluster.logged('ends at offset 0, but was synced up to 1')).toHaveLength(1)
+    await it.moveTo([2])
+    expect(await it.values()).toEqual(['b'])
+  }),
+)
+
+test(
+  'A read that outlasts its topic reports no missing object',
+  scenario(
+    {
+      brokers: 1,
+      replicas: [1],
+      configs: { ...TIERED, 'local.retention.ms': '1' },
+      settings: { 'log.retention.check.interval.ms': '1000' },
+    },
+    async (it, cluster) => {
+      const { bucket, client } = cluster
+      await it.produce('a')
+      const { view, log } = must(it.replica(1), 'The replica is open')
+      await cluster.sleep(3000)
+      await it.produce('b')
+      await cluster.until(() => log.localStart > 0)
+      const isStored = (): boolean => bucket.keys().some((key) => key.endsWith('.seg'))
+      const failReads = (): void =>
+        bucket.faults.plan(({ operation, key }) => {
+          if (operation !== 'get' || !key.endsWith('.seg') || !isStored()) return null
+          failReads()
+          return 'mute'
+        })
+      failReads()
+      const reading = view.read(at(0), { maxBytes: 1024, atLeastOne: true, isolation: 0 })
+      await client.call(1, Api.deleteTopics, 5, { topicNames: [it.topic.name] })
+      expect(await reading).toMatchObject({ code: ErrorCode.KAFKA_STORAGE_ERROR })
+      expect(isStored()).toBe(false)
+      expect(cluster.logged('cannot read')).toEqual([])
+    },
+  ),
 )

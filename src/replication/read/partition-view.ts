@@ -120,7 +120,7 @@ export class PartitionView {
       this.tierOpening = null
     }
     const attached: Promise<void> = opening.then(finish, (error: unknown) => {
-      this.#store.reportReadError(error, this.log.identity, -1)
+      this.#report(error, -1)
       finish(null)
     })
     this.tierOpening = attached
@@ -286,8 +286,13 @@ export class PartitionView {
     this.#followed = null
     // Retention deleted the segment during the read, so the offset is now out of range.
     if (from < this.log.logStart) return failedRead(ErrorCode.OFFSET_OUT_OF_RANGE, from)
-    if (!isClosed(error)) this.#store.reportReadError(error, this.log.identity, from)
+    if (!isClosed(error)) this.#report(error, from)
     return failedRead(ErrorCode.KAFKA_STORAGE_ERROR, from, asError(error).message)
+  }
+
+  /** A read that outlasts a deleted topic finds its objects gone, which is no fault. */
+  #report(error: unknown, from: number): void {
+    if (!this.log.closed) this.#store.reportReadError(error, this.log.identity, from)
   }
 
   /**

@@ -14,6 +14,8 @@ const INJECTED =
   /EIO|ENOSPC|is (too )?full|status (50\d|403)|connection reset|has not reached this store/
 /** Text in an error about the damaged files of any broker. */
 const DAMAGE = /damage|corrupt|checksum/i
+/** Text in an error about a log that lacks its first segments, or has nothing else. */
+const LOST_FRONT = /are damaged or missing|but was synced up to/
 const DECLARED_LOSS = 'acknowledged records may be lost'
 
 /** Watches one run. */
@@ -65,7 +67,7 @@ export class Monitor {
     if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
     if ('packErrors' in this.#run.counts && text.includes('.pack is damaged')) return true
     // Recovery bridges the deleted segments, or gives up the log if no later segment has a file.
-    const isGap = line.fields['finder'] === 'recovery' || text.includes('are damaged or missing')
+    const isGap = line.fields['finder'] === 'recovery' || LOST_FRONT.test(text)
     if (this.#unsavedStarts.has(line.host) && isGap) return true
     if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
     // Of two processes with one id, either may be the one that is refused.
