@@ -107,7 +107,9 @@ export class FileDamage {
           const problems = await brokers.problems()
           if (problems.length > 0) return problems
           healMs = Math.round(performance.now() - startMs)
-          return brokers.verify(victim).catch((error: unknown) => [String(error)])
+          const found = await brokers.verify(victim).catch((error: unknown) => [String(error)])
+          brokers.note(`a scrub from ${healMs} ms on reports [${found.join(', ')}]`)
+          return found
         }
         if (++exits > EXITS_MAX) throw new Error(`Broker ${victim} does not start by itself`)
         this.#count('exit')
