@@ -28,8 +28,11 @@ broker() { start "$2" "$1" start --config "secure/broker-$2/stratalog.yaml" "${@
 soon() { CHECK_SECONDS=120 check "$1" bash -c "until $2; do sleep 0.5; done"; }
 answers() { soon "$1" "curl -s -o /dev/null -w '%{http_code}' $3 $url | grep $2"; }
 
-port=$("$root/node_modules/.bin/node" --input-type=module -e \
-  "console.log(String(await (await import('$root/test/support/ports.ts')).freeBasePort()))")
+# The ports are reserved while this process runs.
+start ports "$root/node_modules/.bin/node" --input-type=module -e "setInterval(() => {}, 1000)
+  console.log(String(await (await import('$root/test/support/ports.ts')).freeBasePort()))"
+soon 'ports are reserved' "grep -qx '[0-9]*' ports.log"
+port=$(<ports.log)
 url=http://127.0.0.1:$((port + 303))/v1/topics/t
 "$old" secure init --broker "127.0.0.1:$port,127.0.0.1:$((port + 1)),127.0.0.1:$((port + 2))" >init.log
 "$old" secure client reader >>init.log
