@@ -66,6 +66,8 @@ test('a broker that wakes after a restore repeats no upload of the order', () =>
     cluster.machine(1).resume()
     await cluster.sleep(10_000)
     expect(cluster.bucket.keys(ORDER_PREFIX)).toEqual(before)
+    // The store has neither failed nor recovered.
+    expect(cluster.logged('order of diskless topics')).toEqual([])
   }))
 
 test('a broker reports a store that answers no upload of the order', () =>

@@ -310,14 +310,16 @@ export class OrderWriter {
     return true
   }
 
+  /** A broker that has lost its claim reports that elsewhere, and cannot judge the store. */
   async #logged<T>(source: object, work: () => Promise<T>): Promise<T | null> {
     try {
       const result = await work()
-      this.#failures.clear(source)
+      if (this.bucket.claimed) this.#failures.clear(source)
       return result
     } catch (error) {
       if (!(error instanceof OperatingError || isDamage(error))) throw error
-      if (!this.#loop.isClosed) this.#failures.report(source, error, { store: this.bucket.name })
+      if (this.bucket.claimed && !this.#loop.isClosed)
+        this.#failures.report(source, error, { store: this.bucket.name })
       return null
     }
   }
