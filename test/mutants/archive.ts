@@ -167,7 +167,12 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'read-misses-deleted-archive': testedIn('simulator/regressions')(
     'A read that outlasts its topic',
     'replication/read/partition-view',
-    'if (!this.log.closed) this.#store',
-    'this.#store',
+    'this.log.closed && error instanceof OperatingError',
+  ),
+  'closed-log-hides-bug': testedIn('simulator/regressions')(
+    'A bug is logged',
+    'replication/read/partition-view',
+    'this.log.closed && error instanceof OperatingError',
+    'this.log.closed',
   ),
 }

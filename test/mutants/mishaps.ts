@@ -129,6 +129,23 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'services/diskless/broker/pack-stores',
     '!(await bucket.confirm())',
   ),
+  'order-blames-store-without-claim': testedIn('services/diskless/faults')(
+    'a broker that wakes after a restore',
+    'services/diskless/broker/order-writer',
+    'this.bucket.claimed && !this.#loop.isClosed',
+    'true',
+  ),
+  'full-follower-deletes-unmarked': testedIn('simulator/regressions')(
+    'A follower that was full',
+    'log/partition/log-front',
+    'markLogStart(disk, directory, local)',
+    'Promise.resolve()',
+  ),
+  'start-mark-is-not-synced': testedIn('log/log-start')(
+    'is raised by marks',
+    'log/partition/log-start',
+    'await disk.syncDirectory(directory)',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

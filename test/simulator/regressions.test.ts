@@ -167,7 +167,7 @@ test(
 )
 
 test(
-  'A follower heals if it restarts after a full disk kept it from saving its log start',
+  'A follower stays whole if it restarts after a full disk kept it from saving its log start',
   scenario({ configs: { 'segment.ms': '100' } }, async (it, cluster) => {
     for (const value of 'abcd') await it.produce(value).then(() => cluster.sleep(1500))
     const machine = cluster.machine(2)
@@ -182,16 +182,16 @@ test(
     machine.kill()
     free()
     await machine.start()
-    expect(cluster.logged('a segment is damaged')).toHaveLength(1)
     await it.caughtUp(2)
-    await cluster.until(() => it.replica(2)?.log.segments[0]?.base === 2)
+    expect(cluster.logged('a segment is damaged')).toEqual([])
+    expect(it.replica(2)?.log.segments[0]?.base).toBe(2)
     await it.moveTo([2])
     expect(await it.values()).toEqual(['c', 'd', 'e'])
   }),
 )
 
 test(
-  'A follower heals if its journal has only the end of a segment that a full disk deleted',
+  'A follower stays whole if its journal has only the end of a segment that a full disk deleted',
   scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
     const machine = cluster.machine(2)
     await it.produce('a')
@@ -207,7 +207,7 @@ test(
     machine.kill()
     free()
     await machine.start()
-    expect(cluster.logged('partition quarantined')).toHaveLength(1)
+    expect(cluster.logged('partition quarantined')).toEqual([])
     await it.caughtUp(2)
     await it.moveTo([2])
     expect(await it.values()).toEqual(['c'])
@@ -215,7 +215,7 @@ test(
 )
 
 test(
-  'A follower heals if a full disk deleted the only segment that it had stored',
+  'A follower stays whole if a full disk deleted the only segment that it had stored',
   scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
     const machine = cluster.machine(2)
     await it.produce('a')
@@ -232,9 +232,83 @@ test(
     free()
     await machine.start()
     await it.caughtUp(2)
-    expect(cluster.logged('ends at offset 0, but was synced up to 1')).toHaveLength(1)
+    expect(cluster.logged('a replica is incomplete')).toEqual([])
     await it.moveTo([2])
     expect(await it.values()).toEqual(['b'])
+  }),
+)
+
+test.each(['segment', 'journal'])(
+  'A follower that was full has the records of a leader that loses its disk: %s',
+  (shape) =>
+    scenario(
+      {
+        brokers: 4,
+        replicas: [1, 4],
+        configs: { 'segment.ms': '5000', 'min.insync.replicas': '1' },
+      },
+      async (it, cluster) => {
+        const [leader, follower] = [cluster.machine(1), cluster.machine(4)]
+        await it.produce('a')
+        await it.caughtUp(4)
+        await follower.stop()
+        await follower.start()
+        await it.caughtUp(4)
+        if (shape === 'journal') await it.produce('only in the journal')
+        await cluster.sleep(6000)
+        await it.produce('b')
+        await it.caughtUp(4)
+        const free = follower.disk.faults.fill('')
+        await deleteRecords(it, shape === 'journal' ? 2 : 1)
+        await cluster.until(() => cluster.logged('save the log start').length > 0)
+        leader.kill()
+        follower.kill()
+        free()
+        await follower.start()
+        leader.wipe()
+        await leader.start()
+        await cluster.sleep(60_000)
+        expect(await it.values()).toEqual(['b'])
+      },
+    )(),
+)
+
+test(
+  'A full follower deletes nothing until it can record its start',
+  scenario({ configs: { 'segment.ms': '100' } }, async (it, cluster) => {
+    for (const value of 'abc') await it.produce(value).then(() => cluster.sleep(1500))
+    const { faults } = cluster.machine(2).disk
+    const free = faults.fill('')
+    let refusals = 0
+    const refuse = (): void =>
+      faults.plan(({ kind, path }) => {
+        if (kind !== 'open' || !path.endsWith('.start')) return null
+        refusals++
+        refuse()
+        return 'ENOSPC'
+      })
+    refuse()
+    await deleteRecords(it, 2)
+    await cluster.sleep(5000)
+    const firstBase = (): number | undefined => it.replica(2)?.log.segments[0]?.base
+    expect(refusals).toBeGreaterThan(0)
+    expect(firstBase()).toBe(0)
+    free()
+    await cluster.sleep(2000)
+    await it.produce('d')
+    await cluster.until(() => firstBase() === 2)
+  }),
+)
+
+test(
+  'A bug is logged although its log has closed',
+  scenario({ brokers: 1, replicas: [1] }, async (it, cluster) => {
+    await it.produce('a')
+    const { view, log } = must(it.replica(1), 'The replica is open')
+    view.attach(cluster.until(() => log.closed).then(() => Promise.reject(new TypeError('A bug'))))
+    await cluster.client.call(1, Api.deleteTopics, 5, { topicNames: [it.topic.name] })
+    await cluster.sleep(5000)
+    expect(cluster.logged('A bug')).toHaveLength(1)
   }),
 )
 

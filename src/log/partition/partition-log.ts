@@ -627,10 +627,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#front.drop(to, (base) => ({ log: this.logStart, local: base }))
   }
 
-  /**
-   * Like `dropSegmentsBelow`, for a disk without room for the start offsets. It saves them last, so
-   * a crash in between looks like lost segments. Only a follower can afford that.
-   */
+  /** Like `dropSegmentsBelow`, for a disk without room for the file of the start offsets. */
   discardSegmentsBelow(to: Offset): Promise<void> {
     return this.#front.discard(to)
   }

@@ -2,7 +2,7 @@
 // for more. On a leader, reads and timestamp searches span the archive and the local disk. Both
 // return the same outcomes, so clients cannot tell where a record is stored.
 import { ErrorCode } from '../../base/error-codes.ts'
-import { asError, isClosed } from '../../base/errors.ts'
+import { OperatingError, asError, isClosed } from '../../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LogRead } from '../../log/cache/log-read.ts'
@@ -292,7 +292,8 @@ export class PartitionView {
 
   /** A read that outlasts a deleted topic finds its objects gone, which is no fault. */
   #report(error: unknown, from: number): void {
-    if (!this.log.closed) this.#store.reportReadError(error, this.log.identity, from)
+    if (this.log.closed && error instanceof OperatingError) return
+    this.#store.reportReadError(error, this.log.identity, from)
   }
 
   /**

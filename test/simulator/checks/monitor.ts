@@ -14,8 +14,6 @@ const INJECTED =
   /EIO|ENOSPC|is (too )?full|status (50\d|403)|connection reset|has not reached this store/
 /** Text in an error about the damaged files of any broker. */
 const DAMAGE = /damage|corrupt|checksum/i
-/** Text in an error about a log that lacks its first segments, or has nothing else. */
-const LOST_FRONT = /are damaged or missing|but was synced up to/
 const DECLARED_LOSS = 'acknowledged records may be lost'
 
 /** Watches one run. */
@@ -26,8 +24,6 @@ export class Monitor {
   readonly #atlas: Atlas
   /** Values on which all brokers must agree. */
   readonly #facts = new Map<string, string>()
-  /** The hosts that deleted segments on a full disk, and could not save the log start. */
-  readonly #unsavedStarts = new Set<string>()
 
   constructor(run: Run, atlas: Atlas) {
     this.#run = run
@@ -53,7 +49,6 @@ export class Monitor {
     if (event === 'controller elected') {
       this.#agree(`INV-01: the leader of term ${String(fields['term'])}`, fields['controllerId'])
     }
-    if (fields['name'] === 'save the log start') this.#unsavedStarts.add(host)
     if (level === 'info') return
     const text = formatLine(line)
     const isError = level === 'error' || level === 'fatal'
@@ -66,9 +61,6 @@ export class Monitor {
     const { damagedHosts, cluster } = this.#run
     if (INJECTED.test(text) || this.#missesDeletedArchive(line)) return true
     if ('packErrors' in this.#run.counts && text.includes('.pack is damaged')) return true
-    // Recovery bridges the deleted segments, or gives up the log if no later segment has a file.
-    const isGap = line.fields['finder'] === 'recovery' || LOST_FRONT.test(text)
-    if (this.#unsavedStarts.has(line.host) && isGap) return true
     if (damagedHosts.has(line.host) || (damagedHosts.size > 0 && DAMAGE.test(text))) return true
     // Of two processes with one id, either may be the one that is refused.
     if (cluster.replaced.length > 0 && text.includes('is in use by the broker')) return true
