@@ -200,6 +200,7 @@ export class ReplicaLog implements CoreLog {
     this.reportedHighWatermark = Math.min(message.highWatermark, message.to)
     this.#wantedLogStart = Math.min(message.logStart, message.to)
     this.#wantedLocalStart = Math.min(message.localStart, message.to)
+    this.#host.store.keepBallast()
     this.trim()
   }
 
@@ -476,13 +477,14 @@ export class ReplicaLog implements CoreLog {
     this.#host.store.background('follow the log start', reported)
   }
 
-  /** Runs `change`. If the disk has no byte left, deletes what the leader has and tries again. */
+  /** Runs `change`. If it frees a segment but the disk has no byte left, the ballast makes room. */
   async #makingRoom(logStart: number, change: () => Promise<void>): Promise<void> {
     try {
       await change()
     } catch (error) {
-      if (!(error instanceof OperatingError && error.kind === 'full')) throw error
-      if (!this.#log.isTruncating) await this.#log.discardSegmentsBelow(offset(logStart))
+      const freesSegment = (this.#log.segments[1]?.base ?? Infinity) <= logStart
+      if (!(error instanceof OperatingError && error.kind === 'full' && freesSegment)) throw error
+      await this.#host.store.dropBallast()
       await change()
     }
   }

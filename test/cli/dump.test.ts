@@ -7,7 +7,7 @@ import { offset } from '../../src/base/units.ts'
 import { services } from '../../src/cli/wiring.ts'
 import { ClusterImage } from '../../src/cluster/image.ts'
 import { encodeSnapshot } from '../../src/cluster/snapshot.ts'
-import { markLogStart, saveLogStart } from '../../src/log/partition/log-start.ts'
+import { saveLogStart } from '../../src/log/partition/log-start.ts'
 import { startBroker } from '../../src/main.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'
 import { openDisk } from '../../src/platform/disk.ts'
@@ -196,9 +196,6 @@ describe('dump', () => {
     const start = join(folder, 'start/log-start')
     expect(await rows(start)).toEqual([{ what: 'log-start', offset: 2 ** 40 + 7 }])
     await expectDamage(await damaged(start, 9))
-    await markLogStart(disk, 'start', offset(2 ** 41))
-    const mark = join(folder, `start/${2 ** 41}.start`)
-    expect(await rows(mark)).toEqual([{ what: 'log-start', offset: 2 ** 41 }])
   })
 })
 

@@ -6,7 +6,6 @@ import {
   LogBounds,
   decodeLogStart,
   loadLogStart,
-  markLogStart,
   saveLogStart,
 } from '../../src/log/partition/log-start.ts'
 import type { LogStarts } from '../../src/log/partition/log-start.ts'
@@ -149,39 +148,6 @@ describe('saveLogStart()', () => {
         expect(await scheduler.settle(at(image))).toEqual(next)
       }
     }
-  })
-
-  it.each([
-    ['nothing', starts(0)],
-    ['a file', starts(3, 5)],
-  ])('is raised by marks on a full disk that had %s', async (_, saved) => {
-    const scheduler = new Scheduler()
-    const disk = new SimDisk(scheduler, new Prng(2), { garbage: true })
-    await scheduler.settle(disk.makeDirectory('p'))
-    await scheduler.settle(disk.syncDirectory(''))
-    if (saved.log > 0) await scheduler.settle(saveLogStart(disk, 'p', saved))
-    const files = Math.max(1, (await scheduler.settle(disk.list('p'))).length)
-    const free = disk.faults.fill('')
-    const expectOneOf = async (...allowed: LogStarts[]): Promise<void> => {
-      for (const image of disk.crashImages(8))
-        expect(allowed).toContainEqual(await scheduler.settle(at(image)))
-    }
-    for (const [before, next] of [
-      [saved, starts(9)],
-      [starts(9), starts(10)],
-    ] as const) {
-      const marking = markLogStart(disk, 'p', next.log)
-      for (let turn = 0; turn < 6; turn++) {
-        await scheduler.advance(0.4)
-        await expectOneOf(before, next)
-      }
-      await scheduler.settle(marking)
-      await expectOneOf(next)
-      expect(await scheduler.settle(disk.list('p'))).toHaveLength(files)
-    }
-    free()
-    await scheduler.settle(saveLogStart(disk, 'p', starts(11, 20)))
-    await expectOneOf(starts(11, 20))
   })
 
   it.each([starts(5), starts(5, 77)])('is rejected with any flipped bit: %o', async (saved) => {

@@ -553,7 +553,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'full-follower-needs-room': bug(
     'A lower retention frees space on a follower that has no byte',
     'replication/replica-log',
-    'await this.#log.discardSegmentsBelow(offset(logStart))',
+    'await this.#host.store.dropBallast()',
     ';',
   ),
   'full-follower-holds-up-epoch': bug(

@@ -135,16 +135,11 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.bucket.claimed && !this.#loop.isClosed',
     'true',
   ),
-  'full-follower-deletes-unmarked': testedIn('simulator/regressions')(
+  'segments-go-before-their-start': testedIn('simulator/regressions')(
     'A follower that was full',
     'log/partition/log-front',
-    'markLogStart(disk, directory, local)',
-    'Promise.resolve()',
-  ),
-  'start-mark-is-not-synced': testedIn('log/log-start')(
-    'is raised by marks',
-    'log/partition/log-start',
-    'await disk.syncDirectory(directory)',
+    'await host.saveLogStart(identity, starts)',
+    'await host.saveLogStart(identity, starts).catch(() => undefined)',
   ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',

@@ -166,78 +166,6 @@ test(
   ),
 )
 
-test(
-  'A follower stays whole if it restarts after a full disk kept it from saving its log start',
-  scenario({ configs: { 'segment.ms': '100' } }, async (it, cluster) => {
-    for (const value of 'abcd') await it.produce(value).then(() => cluster.sleep(1500))
-    const machine = cluster.machine(2)
-    // A clean stop empties the journal, which would otherwise restore the segments.
-    await machine.stop()
-    await machine.start()
-    await it.produce('e')
-    await it.caughtUp(2)
-    const free = machine.disk.faults.fill('')
-    await deleteRecords(it, 2)
-    await cluster.until(() => cluster.logged('save the log start').length > 0)
-    machine.kill()
-    free()
-    await machine.start()
-    await it.caughtUp(2)
-    expect(cluster.logged('a segment is damaged')).toEqual([])
-    expect(it.replica(2)?.log.segments[0]?.base).toBe(2)
-    await it.moveTo([2])
-    expect(await it.values()).toEqual(['c', 'd', 'e'])
-  }),
-)
-
-test(
-  'A follower stays whole if its journal has only the end of a segment that a full disk deleted',
-  scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
-    const machine = cluster.machine(2)
-    await it.produce('a')
-    await it.caughtUp(2)
-    await machine.stop()
-    await machine.start()
-    await it.produce('b').then(() => cluster.sleep(6000))
-    await it.produce('c')
-    await it.caughtUp(2)
-    const free = machine.disk.faults.fill('')
-    await deleteRecords(it, 2)
-    await cluster.until(() => cluster.logged('save the log start').length > 0)
-    machine.kill()
-    free()
-    await machine.start()
-    expect(cluster.logged('partition quarantined')).toEqual([])
-    await it.caughtUp(2)
-    await it.moveTo([2])
-    expect(await it.values()).toEqual(['c'])
-  }),
-)
-
-test(
-  'A follower stays whole if a full disk deleted the only segment that it had stored',
-  scenario({ configs: { 'segment.ms': '5000' } }, async (it, cluster) => {
-    const machine = cluster.machine(2)
-    await it.produce('a')
-    await it.caughtUp(2)
-    await machine.stop()
-    await machine.start()
-    await it.caughtUp(2)
-    const free = machine.disk.faults.fill('')
-    await cluster.sleep(6000)
-    await it.produce('b')
-    await deleteRecords(it, 1)
-    await cluster.until(() => cluster.logged('save the log start').length > 0)
-    machine.kill()
-    free()
-    await machine.start()
-    await it.caughtUp(2)
-    expect(cluster.logged('a replica is incomplete')).toEqual([])
-    await it.moveTo([2])
-    expect(await it.values()).toEqual(['b'])
-  }),
-)
-
 test.each(['segment', 'journal'])(
   'A follower that was full has the records of a leader that loses its disk: %s',
   (shape) =>
@@ -259,8 +187,8 @@ test.each(['segment', 'journal'])(
         await it.produce('b')
         await it.caughtUp(4)
         const free = follower.disk.faults.fill('')
-        await deleteRecords(it, shape === 'journal' ? 2 : 1)
-        await cluster.until(() => cluster.logged('save the log start').length > 0)
+        // The write quorum needs the follower, which cannot record the start.
+        await expect(deleteRecords(it, shape === 'journal' ? 2 : 1)).rejects.toThrow('timed out')
         leader.kill()
         follower.kill()
         free()
@@ -268,36 +196,10 @@ test.each(['segment', 'journal'])(
         leader.wipe()
         await leader.start()
         await cluster.sleep(60_000)
-        expect(await it.values()).toEqual(['b'])
+        expect((await it.values()).at(-1)).toBe('b')
+        expect(cluster.logged('damaged')).toEqual([])
       },
     )(),
-)
-
-test(
-  'A full follower deletes nothing until it can record its start',
-  scenario({ configs: { 'segment.ms': '100' } }, async (it, cluster) => {
-    for (const value of 'abc') await it.produce(value).then(() => cluster.sleep(1500))
-    const { faults } = cluster.machine(2).disk
-    const free = faults.fill('')
-    let refusals = 0
-    const refuse = (): void =>
-      faults.plan(({ kind, path }) => {
-        if (kind !== 'open' || !path.endsWith('.start')) return null
-        refusals++
-        refuse()
-        return 'ENOSPC'
-      })
-    refuse()
-    await deleteRecords(it, 2)
-    await cluster.sleep(5000)
-    const firstBase = (): number | undefined => it.replica(2)?.log.segments[0]?.base
-    expect(refusals).toBeGreaterThan(0)
-    expect(firstBase()).toBe(0)
-    free()
-    await cluster.sleep(2000)
-    await it.produce('d')
-    await cluster.until(() => firstBase() === 2)
-  }),
 )
 
 test(

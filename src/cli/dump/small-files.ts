@@ -1,12 +1,11 @@
 // Decodes the single-row files: the JSON files and `journal.tip` of a data directory,
 // and a partition's `log-start` and `purge-offset`.
-import { basename } from 'node:path'
 import { FormatError } from '../../base/errors.ts'
 import { parseMeta } from '../../broker/data-directory.ts'
 import { parseTwin } from '../../flow/twin-file.ts'
 import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../../log/compaction/purge-offset.ts'
 import { TIP_PATH, decodeTip } from '../../log/journal/journal-tip.ts'
-import { decodeLogStart, markedStart } from '../../log/partition/log-start.ts'
+import { decodeLogStart } from '../../log/partition/log-start.ts'
 import { int32At } from '../../record/header.ts'
 import { parseReplicasFile } from '../../replication/incomplete.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
@@ -55,13 +54,9 @@ export const uptimeDecoder: FileDecoder = {
 export const logStartDecoder: FileDecoder = {
   name: 'log start',
   matches: (name, head) =>
-    name === 'log-start' ||
-    markedStart(name) !== null ||
-    (head.length >= 16 && (int32At(head, 0) & ~3) === 0x534c5330),
+    name === 'log-start' || (head.length >= 16 && (int32At(head, 0) & ~3) === 0x534c5330),
   dump: (path) =>
     dumpWhole(path, LOG_START_BYTES_MAX, (bytes) => {
-      const marked = markedStart(basename(path))
-      if (marked !== null) return { what: 'log-start', offset: marked }
       const start = decodeLogStart(bytes)
       if (start === null) throw new FormatError('the log start does not verify')
       const archived = start.log < start.local ? { local: start.local } : {}

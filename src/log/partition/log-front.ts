@@ -5,9 +5,8 @@ import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { Segment } from '../segment/segment.ts'
 import { ignoreTransient } from '../store/free-space.ts'
-import { partitionDirectory } from '../store/log-host.ts'
 import { maySpan, readSpanning, type SpannedLog } from '../truncation/spanning.ts'
-import { LogBounds, markLogStart, type LogStarts } from './log-start.ts'
+import { LogBounds, type LogStarts } from './log-start.ts'
 import { transactionSeedAt } from './transactions.ts'
 
 /** The log whose front moves. */
@@ -59,29 +58,8 @@ export class LogFront {
     await this.drop(log.logStart, (base) => ({ log: base, local: base }))
   }
 
-  /** Marks the start, deletes the segments entirely below `to`, and saves in the background. */
-  async discard(to: Offset): Promise<void> {
-    const log = this.#log
-    const { disk, directories } = log.host
-    const directory = partitionDirectory(log.identity)
-    const mark = ({ local }: LogStarts): Promise<void> =>
-      this.bounds.mark(() =>
-        directories.within(directory, () => markLogStart(disk, directory, local)),
-      )
-    await this.drop(to, (base) => ({ log: base, local: base }), mark)
-    const save = (): void => {
-      const write = () => this.bounds.save({ log: log.logStart, local: log.localStart })
-      log.host.background('save the log start', log.withSegmentLock(write), save)
-    }
-    save()
-  }
-
   /** Deletes the segments entirely below `to`. `startsFor` gets the base of the first one left. */
-  drop(
-    to: Offset,
-    startsFor: (base: Offset) => LogStarts,
-    persist = (starts: LogStarts): Promise<void> => this.bounds.save(starts),
-  ): Promise<void> {
+  drop(to: Offset, startsFor: (base: Offset) => LogStarts): Promise<void> {
     const log = this.#log
     const { segments, identity, host } = log
     return log.withSegmentLock(async () => {
@@ -94,7 +72,7 @@ export class LogFront {
       const stored = isArchived && maySpan(log, kept.base) ? await readSpanning(log, kept.base) : []
       const producers = isArchived ? transactionSeedAt(log, kept.base, stored) : null
       if (producers !== null) ledger.update(identity, { seed: { base: kept.base, producers } })
-      await persist(starts)
+      await this.bounds.save(starts)
       // If the log was closed meanwhile, the next open deletes the segments.
       if (log.closed) return
       this.#raise(starts)

@@ -2,7 +2,6 @@
 // or when older segments exist only in the archive. The offsets are kept in a small, atomically
 // replaced file next to the segments. Losing an update would resurrect deleted records, so the file
 // is synced before the deletion becomes visible. It is stored twice, and the higher offsets count.
-// On a disk without a free byte, the name of a file records the start instead: `<offset>.start`.
 import { assert } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { OperatingError } from '../../base/errors.ts'
@@ -51,24 +50,6 @@ export async function saveLogStart(
   })
 }
 
-/** Returns the start that a file's name records, or null if the file is no mark. */
-export const markedStart = (name: string): Offset | null =>
-  /^\d+\.start$/.test(name) ? offset(parseInt(name)) : null
-
-/**
- * Durably records that both offsets are at least `start`, and writes no byte. It renames a spare
- * file if there is one, because a full XFS cannot create any. The mark stays until the next one.
- */
-export async function markLogStart(disk: Disk, directory: string, start: Offset): Promise<void> {
-  const names = await disk.list(directory)
-  // A mark sorts before the twin.
-  const spare = names.find((name) => markedStart(name) !== null || name === twinOf(NAME))
-  const path = `${directory}/${start}.start`
-  if (spare === undefined) await (await disk.open(path, { mode: 'create' })).close()
-  else await disk.rename(`${directory}/${spare}`, path)
-  await disk.syncDirectory(directory)
-}
-
 /** Reads the start offsets, which are 0 without a file. Throws `corrupt` if no copy is valid. */
 export async function loadLogStart(
   disk: Disk,
@@ -76,17 +57,17 @@ export async function loadLogStart(
   names: readonly string[],
 ): Promise<LogStarts> {
   const found = [NAME, twinOf(NAME)].filter((name) => names.includes(name))
+  if (found.length === 0) return { log: offset(0), local: offset(0) }
   const valid: LogStarts[] = []
   for (const name of found) {
     const bytes = await readIfPresent(disk, `${directory}/${name}`)
     const starts = bytes && decodeLogStart(bytes)
     if (starts !== null) valid.push(starts)
   }
-  if (found.length > 0 && valid.length === 0) {
+  if (valid.length === 0) {
     throw new OperatingError('corrupt', `Cannot read ${directory}/${NAME}: it is damaged`)
   }
-  const marked = offset(Math.max(0, ...names.flatMap((name) => markedStart(name) ?? [])))
-  return valid.reduce(maxStarts, { log: marked, local: marked })
+  return valid.reduce(maxStarts)
 }
 
 /** Decodes a log start file. Returns null if it is damaged. */
@@ -133,31 +114,17 @@ export class LogBounds {
    * log is closed before the write starts.
    */
   save(to: LogStarts): Promise<void> {
-    return this.#enqueue(async () => {
-      const before = this.#written
-      const next = maxStarts(before, maxStarts(this.#starts, to))
-      if (next.log === before.log && next.local === before.local) return
-      this.#checkOpen()
-      await this.#write(next)
-      this.#written = next
-    })
-  }
-
-  /** Runs `write`, which marks a start, in the sequence of the saves. Throws like `save`. */
-  mark(write: () => Promise<void>): Promise<void> {
-    return this.#enqueue(async () => {
-      this.#checkOpen()
-      await write()
-    })
-  }
-
-  #enqueue(work: () => Promise<void> | undefined): Promise<void> {
-    this.#saving = this.#saving.catch(() => undefined).then(work)
+    this.#saving = this.#saving
+      .catch(() => undefined)
+      .then(async () => {
+        const before = this.#written
+        const next = maxStarts(before, maxStarts(this.#starts, to))
+        if (next.log === before.log && next.local === before.local) return
+        if (this.#closed) throw new OperatingError('closed', 'Cannot move a log start: closed')
+        await this.#write(next)
+        this.#written = next
+      })
     return this.#saving
-  }
-
-  #checkOpen(): void {
-    if (this.#closed) throw new OperatingError('closed', 'Cannot move a log start: closed')
   }
 
   /** The offsets that were last persisted. Each change makes a new object. */
@@ -167,7 +134,10 @@ export class LogBounds {
 
   /** Persists the saved offsets again, to replace a damaged file. */
   rewrite(): Promise<void> {
-    return this.#enqueue(() => (this.#closed ? undefined : this.#write(this.#written)))
+    this.#saving = this.#saving
+      .catch(() => undefined)
+      .then(() => (this.#closed ? undefined : this.#write(this.#written)))
+    return this.#saving
   }
 
   /** Raises the offsets in memory only. Call `save` first to make them durable. */

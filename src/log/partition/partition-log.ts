@@ -627,11 +627,6 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#front.drop(to, (base) => ({ log: this.logStart, local: base }))
   }
 
-  /** Like `dropSegmentsBelow`, for a disk without room for the file of the start offsets. */
-  discardSegmentsBelow(to: Offset): Promise<void> {
-    return this.#front.discard(to)
-  }
-
   /** Deletes a segment that has left the log. A busy log may reuse its file. */
   async removeSegment(segment: Segment): Promise<void> {
     await segment.retire()

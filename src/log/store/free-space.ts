@@ -4,12 +4,21 @@
 //
 // Writes that hit another transient error, such as a shortage of file descriptors, are retried at
 // the next poll. They do not cause requests to be rejected.
+//
+// A deletion must first record the new log start, and another program may have taken the last byte.
+// The file `ballast` holds space for that write, unless the reserve is 0.
 import { OperatingError } from '../../base/errors.ts'
+import { Prng } from '../../base/prng.ts'
 import { AT_ONCE, Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 const POLL_INTERVAL_MS = 1000
+const BALLAST = 'ballast'
+/** XFS needs up to 256 KiB to create a file, and the ledger is saved too. */
+const BALLAST_BYTES = 2 << 20
+/** ZFS and Btrfs compress pieces of this size, and would keep no space for zeros. */
+const NOISE_BYTES = 128 << 10
 
 /** A writer whose writes failed with a transient error. */
 export interface RetryableWriter {
@@ -34,6 +43,8 @@ export class FreeSpace {
   readonly #waiting = new Map<RetryableWriter, boolean>()
   #full = false
   #freeBytes = NaN
+  /** The write of the ballast, or null if that is due. */
+  #ballast: Promise<void> | null = null
 
   /** `onFailure` is called if querying the free space fails permanently. */
   constructor(disk: Disk, clock: Clock, reserveBytes: number, onFailure: (error: unknown) => void) {
@@ -70,6 +81,36 @@ export class FreeSpace {
     const needsSpace = error.kind === 'full'
     if (needsSpace) this.#full = true
     this.#waiting.set(waiter, needsSpace || this.#waiting.get(waiter) === true)
+  }
+
+  /** Begins to write the ballast if that is due, and returns the write. */
+  keepBallast(): Promise<void> | null {
+    if (this.#ballast !== null || this.#full || this.#reserveBytes === 0) return null
+    this.#ballast = this.#writeBallast().catch((error: unknown) => {
+      if (!isTransient(error)) throw error
+      this.retryLater({ retryWrites: () => (this.#ballast = null) }, error)
+    })
+    return this.#ballast
+  }
+
+  /** The file needs no sync, because each run of the broker writes it anew. */
+  async #writeBallast(): Promise<void> {
+    await this.#disk.remove(BALLAST)
+    const file = await this.#disk.open(BALLAST, { mode: 'create' })
+    const bytes = new Uint8Array(Math.min(BALLAST_BYTES, this.#reserveBytes))
+    const noise = new Prng(0).bytes(Math.min(NOISE_BYTES, bytes.length))
+    for (let at = 0; at < bytes.length; at += noise.length)
+      bytes.set(noise.subarray(0, bytes.length - at), at)
+    await file.writeBehind(0, bytes).finally(() => file.close())
+  }
+
+  /** Frees the space of the ballast, for a write that lets segments be deleted. */
+  async dropBallast(): Promise<void> {
+    await this.#ballast
+    await this.#disk.remove(BALLAST)
+    this.#ballast = null
+    // Until the next poll, neither records nor a new ballast may take the space.
+    this.#full = true
   }
 
   /** Stops polling. */

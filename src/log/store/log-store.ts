@@ -467,6 +467,16 @@ export class LogStore implements LogHost {
     void supervised.finally(() => this.#background.delete(supervised))
   }
 
+  /** Keeps space for `dropBallast`. Cheap if the space is there. */
+  keepBallast(): void {
+    const writing = this.#space.keepBallast()
+    if (writing !== null) this.background('write the ballast', writing)
+  }
+
+  dropBallast(): Promise<void> {
+    return this.#space.dropBallast()
+  }
+
   async saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void> {
     const directory = partitionDirectory(identity)
     await this.directories.within(directory, () => saveLogStart(this.disk, directory, starts))

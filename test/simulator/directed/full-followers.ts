@@ -38,7 +38,11 @@ export const FULL_FOLLOWERS: Scenarios = {
   }),
 
   'A lower retention frees space on a follower that has no byte left': scenario(
-    { ...OPTIONS, brokers: 4, replicas: [1, 2, 4] },
+    {
+      settings: { ...OPTIONS.settings, 'disk.reserve.bytes': '65536' },
+      brokers: 4,
+      replicas: [1, 2, 4],
+    },
     async (it, cluster) => {
       const machine = cluster.machine(4)
       await write(it, 10)
@@ -52,6 +56,8 @@ export const FULL_FOLLOWERS: Scenarios = {
       await it.caughtUp(4)
       assert.equal(it.replica(4)?.log.logStart, it.replica(1)?.log.logStart)
       assert.deepEqual(cluster.logged('damaged'), [])
+      await write(it, 10)
+      assert.equal(machine.files.list('ballast').length, 1)
     },
   ),
 
