@@ -15,6 +15,8 @@ function lose(run: Run, machine: Machine, how: Loss): boolean {
 
 /** Ends a machine's process, which never starts again. */
 export function die(run: Run, machine: Machine): void {
+  // A new cluster has three voters for some seconds. Two changes make five, or replace a dead one.
+  if (run.lost.size > 0 && run.cluster.logged('voters changed').length < 2) return
   if (!lose(run, machine, 'dead')) return
   run.note('die', { id: machine.id })
   machine[pick(run.prng, ['kill', 'powerCut'] as const)]()
