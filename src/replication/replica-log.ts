@@ -11,6 +11,7 @@ import { intactEnd } from '../log/repair/salvage.ts'
 import { BATCH_BYTES_MAX, batchFaultName, checkBatch } from '../log/segment/batch-check.ts'
 import type { Continuity } from '../log/segment/batch-check.ts'
 import type { TransactionSpan } from '../log/state/open-transactions.ts'
+import { isTransient } from '../log/store/free-space.ts'
 import { maySpan, readSpanning } from '../log/truncation/spanning.ts'
 import { buildBatch } from '../record/builder.ts'
 import { endTransactionMarker } from '../record/control.ts'
@@ -40,6 +41,7 @@ const ANY_POSITION: Continuity = {
 /** The replica that owns the log. */
 export interface ReplicaLogOwner {
   readonly placement: Pick<Placement, 'epoch' | 'isAvailable' | 'keepsTransactions' | 'isCopy'>
+  readonly leader: object | undefined
   /** Resumes the core when a slow operation has finished. */
   supervise(work: Promise<void>): void
   /** The log start offset has advanced. */
@@ -200,7 +202,6 @@ export class ReplicaLog implements CoreLog {
     this.reportedHighWatermark = Math.min(message.highWatermark, message.to)
     this.#wantedLogStart = Math.min(message.logStart, message.to)
     this.#wantedLocalStart = Math.min(message.localStart, message.to)
-    this.#host.store.keepBallast()
     this.trim()
   }
 
@@ -346,7 +347,8 @@ export class ReplicaLog implements CoreLog {
     const begin = this.isIncomplete || this.end === 0 ? this.begin : null
     const seeding = (this.#seeding = begin && new AbortController())
     const empty = async (): Promise<void> => {
-      await this.#makingRoom(to.logStart, () => this.#reset(owned))
+      const reset = (): Promise<void> => this.#reset(owned)
+      await (this.#log.segments.length > 1 ? this.#host.store.makingRoom(reset) : reset())
       // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
       await this.#log.purgeOffset.reset(to.purgedTo)
     }
@@ -471,28 +473,23 @@ export class ReplicaLog implements CoreLog {
     const reported = this.#trimming.then(
       () => this.#owner.trimmed(),
       (error: unknown) => {
-        if (!this.#log.closed) throw error
+        if (this.#log.closed) return
+        if (isTransient(error)) this.#host.store.onRoom(this.#trimAgain)
+        throw error
       },
     )
     this.#host.store.background('follow the log start', reported)
   }
 
-  /** Runs `change`. If it frees a segment but the disk has no byte left, the ballast makes room. */
-  async #makingRoom(logStart: number, change: () => Promise<void>): Promise<void> {
-    try {
-      await change()
-    } catch (error) {
-      const freesSegment = (this.#log.segments[1]?.base ?? Infinity) <= logStart
-      if (!(error instanceof OperatingError && error.kind === 'full' && freesSegment)) throw error
-      await this.#host.store.dropBallast()
-      await change()
-    }
+  /** A replica that has become the leader decides anew what to delete. */
+  readonly #trimAgain = (): void => {
+    if (!this.#log.closed && this.#owner.leader === undefined) this.trim()
   }
 
   #nextTrim(): Promise<void> | null {
     const log = this.#log
     const wanted = offset(this.#wantedLogStart)
-    if (wanted > log.logStart) return this.#makingRoom(wanted, () => log.advanceLogStart(wanted))
+    if (wanted > log.logStart) return log.advanceLogStart(wanted)
     const firstEnd = log.segments[1]?.base ?? Infinity
     if (firstEnd <= this.#wantedLogStart) return log.dropSegmentsBelow(log.logStart)
     if (firstEnd > this.#wantedLocalStart || !this.hasArchive) return null

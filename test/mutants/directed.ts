@@ -552,8 +552,14 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   ),
   'full-follower-needs-room': bug(
     'A lower retention frees space on a follower that has no byte',
+    'log/store/log-store',
+    'await this.#space.dropBallast()',
+    ';',
+  ),
+  'full-follower-trims-once': bug(
+    'An idle follower without ballast',
     'replication/replica-log',
-    'await this.#host.store.dropBallast()',
+    'this.#host.store.onRoom(this.#trimAgain)',
     ';',
   ),
   'full-follower-holds-up-epoch': bug(

@@ -138,8 +138,8 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'segments-go-before-their-start': testedIn('simulator/regressions')(
     'A follower that was full',
     'log/partition/log-front',
-    'await host.saveLogStart(identity, starts)',
-    'await host.saveLogStart(identity, starts).catch(() => undefined)',
+    'host.saveLogStart(identity, starts)',
+    'host.saveLogStart(identity, starts).catch(() => undefined)',
   ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',

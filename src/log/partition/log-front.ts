@@ -34,9 +34,11 @@ export class LogFront {
    * new start, which needs the epochs up to there. Deletion must proceed on a full disk, though.
    */
   async #write(starts: LogStarts): Promise<void> {
-    const { host, identity } = this.#log
+    const { host, identity, segments } = this.#log
     if (!host.ledger.isSaved(identity)) await host.ledger.save().catch(ignoreTransient)
-    await host.saveLogStart(identity, starts)
+    const save = (): Promise<void> => host.saveLogStart(identity, starts)
+    const freesSegment = (segments[1]?.base ?? Infinity) <= starts.local
+    await (freesSegment ? host.makingRoom(save) : save())
   }
 
   #raise(starts: LogStarts): void {

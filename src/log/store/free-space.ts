@@ -6,7 +6,7 @@
 // the next poll. They do not cause requests to be rejected.
 //
 // A deletion must first record the new log start, and another program may have taken the last byte.
-// The file `ballast` holds space for that write, unless the reserve is 0.
+// A ballast file holds space for that write, unless the reserve is 0.
 import { OperatingError } from '../../base/errors.ts'
 import { Prng } from '../../base/prng.ts'
 import { AT_ONCE, Loop } from '../../flow/loop.ts'
@@ -14,7 +14,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 const POLL_INTERVAL_MS = 1000
-const BALLAST = 'ballast'
+const BALLAST = 'log-start.space'
 /** XFS needs up to 256 KiB to create a file, and the ledger is saved too. */
 const BALLAST_BYTES = 2 << 20
 /** ZFS and Btrfs compress pieces of this size, and would keep no space for zeros. */
@@ -43,6 +43,7 @@ export class FreeSpace {
   readonly #waiting = new Map<RetryableWriter, boolean>()
   #full = false
   #freeBytes = NaN
+  readonly #deletions = new Set<() => void>()
   /** The write of the ballast, or null if that is due. */
   #ballast: Promise<void> | null = null
 
@@ -83,16 +84,6 @@ export class FreeSpace {
     this.#waiting.set(waiter, needsSpace || this.#waiting.get(waiter) === true)
   }
 
-  /** Begins to write the ballast if that is due, and returns the write. */
-  keepBallast(): Promise<void> | null {
-    if (this.#ballast !== null || this.#full || this.#reserveBytes === 0) return null
-    this.#ballast = this.#writeBallast().catch((error: unknown) => {
-      if (!isTransient(error)) throw error
-      this.retryLater({ retryWrites: () => (this.#ballast = null) }, error)
-    })
-    return this.#ballast
-  }
-
   /** The file needs no sync, because each run of the broker writes it anew. */
   async #writeBallast(): Promise<void> {
     await this.#disk.remove(BALLAST)
@@ -109,13 +100,21 @@ export class FreeSpace {
     await this.#ballast
     await this.#disk.remove(BALLAST)
     this.#ballast = null
-    // Until the next poll, neither records nor a new ballast may take the space.
-    this.#full = true
+  }
+
+  /** Calls `retry` once, when a deletion that found no room may succeed. */
+  onRoom(retry: () => void): void {
+    this.#deletions.add(retry)
   }
 
   /** Stops polling. */
   stop(): void {
     this.#loop.stop()
+  }
+
+  /** Waits for the write of the ballast. Never rejects. */
+  async idle(): Promise<void> {
+    await this.#ballast?.catch(() => undefined)
   }
 
   async #poll(): Promise<void> {
@@ -126,5 +125,16 @@ export class FreeSpace {
     const ready = [...this.#waiting].filter(([, needsSpace]) => !needsSpace || !this.#full)
     for (const [waiter] of ready) this.#waiting.delete(waiter)
     for (const [waiter] of ready) waiter.retryWrites()
+    if (free < BALLAST_BYTES) return
+    const deletions = [...this.#deletions]
+    this.#deletions.clear()
+    for (const retry of deletions) retry()
+    // A new ballast must leave room for the writes that the old one was dropped for.
+    if (this.#ballast !== null || this.#reserveBytes === 0 || free < 4 * BALLAST_BYTES) return
+    this.#ballast = this.#writeBallast().catch((error: unknown) => {
+      ignoreTransient(error)
+      this.#ballast = null
+    })
+    await this.#ballast
   }
 }

@@ -181,6 +181,8 @@ export interface LogHost extends SegmentHost {
     owner?: { readonly closed: boolean },
     onDelay?: (error: OperatingError) => void,
   ): Promise<void>
+  /** Runs a write that lets segments be deleted. On a full disk the ballast makes room for it. */
+  makingRoom(write: () => Promise<void>): Promise<void>
   /** Durably records a partition's start offsets. */
   saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void>
 }

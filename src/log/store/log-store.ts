@@ -467,14 +467,19 @@ export class LogStore implements LogHost {
     void supervised.finally(() => this.#background.delete(supervised))
   }
 
-  /** Keeps space for `dropBallast`. Cheap if the space is there. */
-  keepBallast(): void {
-    const writing = this.#space.keepBallast()
-    if (writing !== null) this.background('write the ballast', writing)
+  async makingRoom(write: () => Promise<void>): Promise<void> {
+    try {
+      await write()
+    } catch (error) {
+      if (!(error instanceof OperatingError && error.kind === 'full')) throw error
+      await this.#space.dropBallast()
+      await write()
+    }
   }
 
-  dropBallast(): Promise<void> {
-    return this.#space.dropBallast()
+  /** See `FreeSpace.onRoom`. */
+  onRoom(retry: () => void): void {
+    this.#space.onRoom(retry)
   }
 
   async saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void> {
@@ -607,6 +612,7 @@ export class LogStore implements LogHost {
     this.#lazyFlush.stop()
     this.#cancelShortageWatch?.()
     await Promise.allSettled([...this.#opening.values(), ...this.#removing.values()])
+    await this.#space.idle()
     let failure = this.#failure
     if (this.stalled) failure ??= new OperatingError('full', 'The disk of the journal is full')
     if (failure === null) {

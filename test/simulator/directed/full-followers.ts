@@ -1,4 +1,4 @@
-// Followers whose free space is below the reserve, so that they accept no records.
+// Brokers whose free space is below the reserve, so that they accept no records.
 import assert from 'node:assert/strict'
 import type { Scenario } from '../../replication/scenario.ts'
 import { scenario } from '../../replication/scenario.ts'
@@ -7,6 +7,12 @@ import { alter } from './support.ts'
 
 const OPTIONS = {
   settings: { 'log.segment.bytes': '4000', 'log.retention.check.interval.ms': '500' },
+}
+
+const RESERVED = {
+  settings: { ...OPTIONS.settings, 'disk.reserve.bytes': String(16 << 20) },
+  brokers: 4,
+  replicas: [1, 2, 4],
 }
 
 async function write(it: Scenario, count: number): Promise<void> {
@@ -22,11 +28,13 @@ async function fill({ cluster }: Scenario, id: number): Promise<void> {
   await cluster.sleep(3000)
 }
 
-async function expectFreed({ cluster, topic }: Scenario, id: number): Promise<void> {
-  const segments = (): number => cluster.machine(id).files.list(topic.topicId, /\.seg$/).length
-  assert.ok(segments() >= 9)
-  await alter(cluster, topic.name, { 'retention.bytes': '4000' })
-  await cluster.until(() => segments() <= 3, 20_000)
+const segmentsOf = ({ cluster, topic }: Scenario, id: number): number =>
+  cluster.machine(id).files.list(topic.topicId, /\.seg$/).length
+
+async function expectFreed(it: Scenario, id: number, limit = 'retention.bytes'): Promise<void> {
+  assert.ok(segmentsOf(it, id) >= 9)
+  await alter(it.cluster, it.topic.name, { [limit]: '4000' })
+  await it.cluster.until(() => segmentsOf(it, id) <= 3, 20_000)
 }
 
 /** The scenarios of this file. */
@@ -38,11 +46,7 @@ export const FULL_FOLLOWERS: Scenarios = {
   }),
 
   'A lower retention frees space on a follower that has no byte left': scenario(
-    {
-      settings: { ...OPTIONS.settings, 'disk.reserve.bytes': '65536' },
-      brokers: 4,
-      replicas: [1, 2, 4],
-    },
+    RESERVED,
     async (it, cluster) => {
       const machine = cluster.machine(4)
       await write(it, 10)
@@ -51,13 +55,67 @@ export const FULL_FOLLOWERS: Scenarios = {
       await expectFreed(it, 4)
       machine.disk.leaveFree(2 ** 30)
       await cluster.sleep(3000)
+      assert.equal(machine.files.list(/space$/).length, 1)
       machine.kill()
       await machine.start()
       await it.caughtUp(4)
       assert.equal(it.replica(4)?.log.logStart, it.replica(1)?.log.logStart)
       assert.deepEqual(cluster.logged('damaged'), [])
+    },
+  ),
+
+  'A lower retention frees space on a former leader that has no byte left': scenario(
+    { ...RESERVED, replicas: [4, 1, 2] },
+    async (it, cluster) => {
       await write(it, 10)
-      assert.equal(machine.files.list('ballast').length, 1)
+      cluster.machine(4).disk.leaveFree(1 << 20)
+      await cluster.sleep(20_000)
+      cluster.machine(4).disk.leaveFree(0)
+      await expectFreed(it, 4)
+    },
+  ),
+
+  'Retention frees space on a sole replica that has no byte left': scenario(
+    { ...RESERVED, replicas: [4], configs: { 'retention.ms': '10000' } },
+    async (it, cluster) => {
+      await write(it, 10)
+      await cluster.sleep(3000)
+      assert.ok(segmentsOf(it, 4) >= 9)
+      cluster.machine(4).disk.leaveFree(0)
+      await cluster.until(() => segmentsOf(it, 4) <= 3, 20_000)
+    },
+  ),
+
+  'A lower local retention frees space on a follower that has no byte left': scenario(
+    {
+      ...RESERVED,
+      configs: {
+        'remote.storage.enable': 'true',
+        'tier.upload.max.lag.ms': '1000',
+        'local.retention.bytes': '1000000',
+      },
+    },
+    async (it, cluster) => {
+      await write(it, 10)
+      await cluster.sleep(10_000)
+      cluster.machine(4).disk.leaveFree(0)
+      await expectFreed(it, 4, 'local.retention.bytes')
+    },
+  ),
+
+  'An idle follower without ballast deletes its segments once it has room': scenario(
+    RESERVED,
+    async (it, cluster) => {
+      const { disk, files } = cluster.machine(4)
+      await write(it, 10)
+      await cluster.sleep(3000)
+      files.remove(files.last(/space$/))
+      disk.leaveFree(0)
+      await alter(cluster, it.topic.name, { 'retention.bytes': '4000' })
+      await cluster.sleep(20_000)
+      assert.ok(segmentsOf(it, 4) >= 9)
+      disk.leaveFree(4 << 20)
+      await cluster.until(() => segmentsOf(it, 4) <= 3, 20_000)
     },
   ),
 
