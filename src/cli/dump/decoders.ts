@@ -9,6 +9,7 @@ import { raftLogDecoder } from './raft-log.ts'
 import { raftSnapshotDecoder, raftStateDecoder } from './raft-state.ts'
 import { segmentDecoder, spareDecoder } from './segment.ts'
 import {
+  ballastDecoder,
   logStartDecoder,
   metaDecoder,
   purgeOffsetDecoder,
@@ -25,6 +26,7 @@ export const fileDecoders = (crypto: Crypto): readonly FileDecoder[] => [
   uptimeDecoder,
   tipDecoder,
   logStartDecoder,
+  ballastDecoder,
   purgeOffsetDecoder,
   ...archiveDecoders(crypto),
   raftStateDecoder(crypto),

@@ -6,6 +6,7 @@ import { parseTwin } from '../../flow/twin-file.ts'
 import { PURGE_OFFSET_FILE, decodePurgeOffset } from '../../log/compaction/purge-offset.ts'
 import { TIP_PATH, decodeTip } from '../../log/journal/journal-tip.ts'
 import { decodeLogStart } from '../../log/partition/log-start.ts'
+import { BALLAST } from '../../log/store/free-space.ts'
 import { int32At } from '../../record/header.ts'
 import { parseReplicasFile } from '../../replication/incomplete.ts'
 import type { DumpRow, FileDecoder } from '../services.ts'
@@ -62,6 +63,13 @@ export const logStartDecoder: FileDecoder = {
       const archived = start.log < start.local ? { local: start.local } : {}
       return { what: 'log-start', offset: start.log, ...archived }
     }),
+}
+
+/** Names the ballast, whose bytes mean nothing. */
+export const ballastDecoder: FileDecoder = {
+  name: 'ballast',
+  matches: (name) => name === BALLAST,
+  dump: (path) => dumpWhole(path, 0, () => ({ what: 'ballast', text: 'room for a full disk' })),
 }
 
 /** Decodes the purge offset of a partition. */

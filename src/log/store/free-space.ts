@@ -14,11 +14,13 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 
 const POLL_INTERVAL_MS = 1000
-const BALLAST = 'log-start.space'
 /** XFS needs up to 256 KiB to create a file, and the ledger is saved too. */
 const BALLAST_BYTES = 2 << 20
 /** ZFS and Btrfs compress pieces of this size, and would keep no space for zeros. */
 const NOISE_BYTES = 128 << 10
+
+/** The path of the ballast. */
+export const BALLAST = 'log-start.space'
 
 /** A writer whose writes failed with a transient error. */
 export interface RetryableWriter {
