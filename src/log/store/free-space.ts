@@ -8,7 +8,6 @@
 // A deletion must first record the new log start, and another program may have taken the last byte.
 // A ballast file holds space for that write, unless the reserve is 0.
 import { OperatingError } from '../../base/errors.ts'
-import { Prng } from '../../base/prng.ts'
 import { AT_ONCE, Loop } from '../../flow/loop.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -16,8 +15,6 @@ import type { Disk } from '../../ports/disk.ts'
 const POLL_INTERVAL_MS = 1000
 /** XFS needs up to 256 KiB to create a file, and the ledger is saved too. */
 const BALLAST_BYTES = 2 << 20
-/** ZFS and Btrfs compress pieces of this size, and would keep no space for zeros. */
-const NOISE_BYTES = 128 << 10
 
 /** The path of the ballast. */
 export const BALLAST = 'log-start.space'
@@ -34,6 +31,13 @@ export const isTransient = (error: unknown): error is OperatingError =>
 /** Rethrows `error` unless it is transient. For writes that a full disk may skip. */
 export function ignoreTransient(error: unknown): void {
   if (!isTransient(error)) throw error
+}
+
+/** Bytes that do not compress. ZFS and Btrfs would keep no space for zeros. */
+function noise(length: number): Uint8Array {
+  const words = new Uint32Array(Math.ceil(length / 4))
+  for (let i = 0; i < words.length; i++) words[i] = Math.imul(i, 0x9e3779b1)
+  return new Uint8Array(words.buffer, 0, length)
 }
 
 /** Watches the free space of one disk. */
@@ -90,10 +94,7 @@ export class FreeSpace {
   async #writeBallast(): Promise<void> {
     await this.#disk.remove(BALLAST)
     const file = await this.#disk.open(BALLAST, { mode: 'create' })
-    const bytes = new Uint8Array(Math.min(BALLAST_BYTES, this.#reserveBytes))
-    const noise = new Prng(0).bytes(Math.min(NOISE_BYTES, bytes.length))
-    for (let at = 0; at < bytes.length; at += noise.length)
-      bytes.set(noise.subarray(0, bytes.length - at), at)
+    const bytes = noise(Math.min(BALLAST_BYTES, this.#reserveBytes))
     await file.writeBehind(0, bytes).finally(() => file.close())
   }
 
