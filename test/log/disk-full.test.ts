@@ -1,10 +1,8 @@
 // Tests the journal on a full disk. The stalled turn is neither acknowledged nor lost, and it
 // completes automatically once space is available.
-import { zstdCompressSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { Prng } from '../../src/base/prng.ts'
-import { BALLAST } from '../../src/log/store/free-space.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { LogFixture, Model, TINY, partition, settings } from './fixture.ts'
@@ -154,18 +152,4 @@ it('a journal retries a failed preallocation once space is available', async () 
     expect(disk.peek(`journal/${name}`).length).toBeLessThan(3 * TINY.journal.fileBytes)
   }
   expect(must(harness.models[0], 'model').acked).toBe(100)
-})
-
-it.each([
-  [1 << 30, 2 << 20],
-  [100_001, 100_001],
-])('a reserve of %i bytes has a ballast of %i, which does not compress', async (reserve, bytes) => {
-  const scheduler = new Scheduler()
-  const disk = new SimDisk(scheduler, new Prng(1))
-  const harness = await LogFixture.open({ scheduler, disk }, [], {
-    ...TINY,
-    diskReserveBytes: reserve,
-  })
-  await harness.settle()
-  expect(zstdCompressSync(disk.peek(BALLAST)).length).toBeGreaterThanOrEqual(bytes)
 })

@@ -141,6 +141,18 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'host.saveLogStart(identity, starts)',
     'host.saveLogStart(identity, starts).catch(() => undefined)',
   ),
+  'log-start-outruns-ledger': testedIn('log/ballast')(
+    'A log start waits',
+    'log/partition/log-front',
+    'await host.ledger.save()',
+    'await host.ledger.save().catch(() => undefined)',
+  ),
+  'full-disk-forgets-doubt': testedIn('replication/transactions/stable-offset')(
+    'A doubt that finds',
+    'log/recovery/doubt-file',
+    'host.retry(() => host.makingRoom(save), log)',
+    'undefined',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

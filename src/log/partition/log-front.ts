@@ -4,7 +4,6 @@
 import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { Segment } from '../segment/segment.ts'
-import { ignoreTransient } from '../store/free-space.ts'
 import { maySpan, readSpanning, type SpannedLog } from '../truncation/spanning.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
 import { transactionSeedAt } from './transactions.ts'
@@ -31,14 +30,14 @@ export class LogFront {
 
   /**
    * The start offsets may be ahead of the durable batches. A crash then leaves an empty log at the
-   * new start, which needs the epochs up to there. Deletion must proceed on a full disk, though.
+   * new start, which needs the epochs up to there.
    */
-  async #write(starts: LogStarts): Promise<void> {
-    const { host, identity, segments } = this.#log
-    if (!host.ledger.isSaved(identity)) await host.ledger.save().catch(ignoreTransient)
-    const save = (): Promise<void> => host.saveLogStart(identity, starts)
-    const freesSegment = (segments[1]?.base ?? Infinity) <= starts.local
-    await (freesSegment ? host.makingRoom(save) : save())
+  #write(starts: LogStarts): Promise<void> {
+    const { host, identity } = this.#log
+    return host.makingRoom(async () => {
+      if (!host.ledger.isSaved(identity)) await host.ledger.save()
+      await host.saveLogStart(identity, starts)
+    })
   }
 
   #raise(starts: LogStarts): void {

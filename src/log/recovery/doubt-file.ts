@@ -2,9 +2,9 @@
 // lack its open transactions until a repair. A start reads only the newest snapshot of the
 // producers, so without this file it would miss the damage and serve aborted records.
 import { replaceFile } from '../../flow/whole-file.ts'
-import type { Disk } from '../../ports/disk.ts'
 import type { Segment } from '../segment/segment.ts'
 import { ignoreTransient } from '../store/free-space.ts'
+import type { LogHost } from '../store/log-host.ts'
 
 /** Path of a segment's doubt file. */
 export const doubtPath = (segmentPath: string): string => `${segmentPath.slice(0, -4)}.doubt`
@@ -13,9 +13,19 @@ export const doubtPath = (segmentPath: string): string => `${segmentPath.slice(0
 export const isOrphanedDoubt = (name: string, names: readonly string[]): boolean =>
   name.endsWith('.doubt') && !names.includes(name.replace(/doubt$/, 'seg'))
 
-/** Puts the transactions up to the segment's end in doubt. On a full disk, only in memory. */
-export async function doubt(disk: Disk, segment: Segment): Promise<void> {
+/** Puts the transactions up to the segment's end in doubt. Waits for space until `log` closes. */
+export async function doubt(
+  host: LogHost,
+  segment: Segment,
+  log?: { readonly closed: boolean },
+): Promise<void> {
   segment.doubtFrom = 0
   const path = doubtPath(segment.path)
-  await replaceFile(disk, path, new Uint8Array(0), { durable: true }).catch(ignoreTransient)
+  const save = (): Promise<void> =>
+    replaceFile(host.disk, path, new Uint8Array(0), { durable: true })
+  await save().catch((error: unknown) => {
+    // A topic's deletion can remove the directory under a repair, which must not fail the store.
+    ignoreTransient(error)
+    return host.retry(() => host.makingRoom(save), log)
+  })
 }

@@ -161,7 +161,7 @@ export class SegmentOpener {
     const producers = await this.#section(segment, sealed.producers(this.#limits()))
     if (producers !== null) return producers
     segment.hidesProducers = true
-    await doubt(this.#host.disk, segment)
+    await doubt(this.#host, segment)
     return null
   }
 

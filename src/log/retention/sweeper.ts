@@ -8,6 +8,7 @@ import { atOnce, forEachInSteps, inSlices, type Steps } from '../../base/slices.
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter, Telemetry } from '../../ports/telemetry.ts'
 import type { PartitionLog } from '../partition/partition-log.ts'
+import { isTransient } from '../store/free-space.ts'
 import { planRetention } from './plan.ts'
 import type { RetentionPlan, RetentionReason } from './plan.ts'
 import type { TimeSample } from './trusted-time.ts'
@@ -71,6 +72,8 @@ export class RetentionSweeper {
   readonly #time = new TrustedTime()
   #round: readonly SweptPartition[] = []
   #next = 0
+  /** The round's first transient failure. The round goes on, because it may free space. */
+  #delayed: Error | null = null
   readonly #reportedMs = new WeakMap<PartitionLog, number>()
   readonly #deletedSegments: Readonly<Record<RetentionReason, Counter>>
   readonly #deletedBytes: Readonly<Record<RetentionReason, Counter>>
@@ -143,6 +146,7 @@ export class RetentionSweeper {
     this.#time.observe(yield* sampleTime(round, this.#deps))
     this.#round = round
     this.#next = 0
+    this.#delayed = null
   }
 
   /** Resolves to a short pause until the round is complete. */
@@ -152,14 +156,19 @@ export class RetentionSweeper {
     const until = Math.min(this.#next + PARTITIONS_PER_SLICE, this.#round.length)
     while (this.#next < until) {
       const partition = must(this.#round[this.#next], 'A partition of the round')
-      const count = partition.log.closed ? 0 : await this.#sweep(partition, budget)
-      budget -= count
+      try {
+        if (!partition.log.closed) budget -= await this.#sweep(partition, budget)
+      } catch (error) {
+        if (!isTransient(error)) throw error
+        this.#delayed ??= error
+      }
       // The partition may have more expired segments, so the next slice revisits it.
       if (budget === 0) return PAUSE_MS
       this.#next++
     }
     if (this.#next < this.#round.length) return PAUSE_MS
     this.#round = []
+    if (this.#delayed !== null) throw this.#delayed
     this.#roundsDone.value++
   }
 

@@ -52,8 +52,9 @@ export class FreeSpace {
   readonly #deletions = new Set<() => void>()
   /** The write of the ballast, or null if that is due. */
   #ballast: Promise<void> | null = null
+  #dropping: Promise<void> | null = null
 
-  /** `onFailure` is called if querying the free space fails permanently. */
+  /** `onFailure` is called if a poll or the ballast's write fails permanently. */
   constructor(disk: Disk, clock: Clock, reserveBytes: number, onFailure: (error: unknown) => void) {
     this.#disk = disk
     this.#reserveBytes = reserveBytes
@@ -98,8 +99,15 @@ export class FreeSpace {
     await file.writeBehind(0, bytes).finally(() => file.close())
   }
 
-  /** Frees the space of the ballast, for a write that lets segments be deleted. */
-  async dropBallast(): Promise<void> {
+  /**
+   * Frees the space of the ballast, for a write that lets segments be deleted. Callers share one
+   * removal, because a second would end before the space is free.
+   */
+  dropBallast(): Promise<void> {
+    return (this.#dropping ??= this.#removeBallast().finally(() => (this.#dropping = null)))
+  }
+
+  async #removeBallast(): Promise<void> {
     await this.#ballast
     await this.#disk.remove(BALLAST)
     this.#ballast = null

@@ -171,7 +171,7 @@ export class LogStore implements LogHost {
       onFailure: (error) => this.#onWriteError(error),
     })
     this.#space = new FreeSpace(deps.disk, deps.clock, options.diskReserveBytes, (error) =>
-      this.#fail('Cannot query free disk space', error),
+      this.#fail('Cannot query or reserve disk space', error),
     )
     this.#pressure = new Backpressure(this.arena, {
       clock: deps.clock,

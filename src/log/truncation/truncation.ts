@@ -154,7 +154,7 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
     const { limits } = state.producers
     return log.reading(previous, 'read', sealed.producers(limits)).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error
-      await doubt(host.disk, previous)
+      await doubt(host, previous, log)
       return new Producers(limits)
     })
   }
@@ -173,9 +173,11 @@ export async function commitTruncation(
 ): Promise<void> {
   const { host, identity, state, segments } = log
   const { ledger } = host
+  const save = (): Promise<void> => ledger.save()
+  const freesSegment = active !== null && active.index < segments.length - 1
   try {
     ledger.update(identity, { ...entry, generation: ledger.get(identity).generation + 1 })
-    await host.retry(() => ledger.save(), log)
+    await host.retry(freesSegment ? () => host.makingRoom(save) : save, log)
   } catch (error) {
     await active?.segment.close()
     throw error

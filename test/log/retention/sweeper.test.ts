@@ -177,6 +177,21 @@ describe('RetentionSweeper', () => {
     await sweeper.close()
   })
 
+  test('goes on after a partition that cannot save its log start, and reports it', async () => {
+    const at = bed()
+    for (const log of [await at.log(0), await at.log(1)])
+      for (const days of [9, 8, 0]) at.segment(log, days * DAY_MS)
+    at.refusals = 1
+    const sweeper = at.sweeper()
+    sweeper.start()
+    await at.scheduler.advance(CHECK_MS + 1_000)
+    expect(await at.files(0)).toHaveLength(3)
+    expect(await at.files(1)).toHaveLength(1)
+    await at.scheduler.advance(CHECK_MS)
+    expect(at.lines.filter((line) => line.includes('No space'))).toHaveLength(1)
+    await sweeper.close()
+  })
+
   test('keeps the log start over a restart, before the files are gone', async () => {
     const at = bed()
     const log = await at.log(0)

@@ -177,24 +177,32 @@ test(
   }),
 )
 
+/** Stops the sole broker, and damages the producers of a segment. Returns its path. */
+async function damageProducers(model: Model): Promise<string> {
+  const { it } = model
+  const machine = it.cluster.machine(1)
+  await model.write(1)
+  logOf(it, 1).roll()
+  await model.write(-1)
+  logOf(it, 1).roll()
+  await model.end(1, 'aborted')
+  await it.cluster.sleep(1000)
+  const { path, sealed } = must(logOf(it, 1).segments[1], 'It exists')
+  const section = sectionOf(must(sealed, 'It is sealed').footer, SectionKind.producers)
+  await machine.stop()
+  machine.files.flip(path, must(section, 'It exists').position)
+  // A damaged batch holds the repair up.
+  machine.files.flip(path, 80)
+  for (const tail of machine.files.list(it.topic.topicId, /\.tail$/)) machine.files.remove(tail)
+  return path
+}
+
 test(
   'Damaged producer state keeps its transactions in doubt through restarts, until a repair',
   plain({ brokers: 1, replicas: [1] }, async (model) => {
     const { it } = model
     const machine = it.cluster.machine(1)
-    await model.write(1)
-    logOf(it, 1).roll()
-    await model.write(-1)
-    logOf(it, 1).roll()
-    await model.end(1, 'aborted')
-    await it.cluster.sleep(1000)
-    const { path, sealed } = must(logOf(it, 1).segments[1], 'It exists')
-    const section = sectionOf(must(sealed, 'It is sealed').footer, SectionKind.producers)
-    await machine.stop()
-    machine.files.flip(path, must(section, 'It exists').position)
-    // A damaged batch holds the repair up.
-    machine.files.flip(path, 80)
-    for (const tail of machine.files.list(it.topic.topicId, /\.tail$/)) machine.files.remove(tail)
+    const path = await damageProducers(model)
     for (let start = 0; start < 3; start++) {
       await machine.start()
       await model.leader()
@@ -210,5 +218,21 @@ test(
     await machine.start()
     await model.check(1)
     expect(machine.files.list(it.topic.topicId, /\.doubt$/)).toEqual([])
+  }),
+)
+
+test(
+  'A doubt that finds the disk full still outlasts a restart',
+  plain({ brokers: 1, replicas: [1] }, async (model) => {
+    const machine = model.it.cluster.machine(1)
+    await damageProducers(model)
+    for (let i = 0; i < 5; i++) machine.disk.faults.failNth('open', 1, 'ENOSPC', '.doubt')
+    await machine.start()
+    await model.leader()
+    await model.fill(1)
+    await machine.stop()
+    await machine.start()
+    await model.leader()
+    expect((await model.fetch(1, 0, 1)).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
   }),
 )
