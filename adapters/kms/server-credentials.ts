@@ -30,9 +30,8 @@ export function serverCredentials(environment: Environment): KmsCredentials {
       checkGoogleCredentials(environment)
       // The storage client's scopes include cloud-platform, which covers Cloud KMS.
       const { Storage } = await import('@google-cloud/storage')
-      return (
-        (await new Storage().authClient.getAccessToken().catch(noCredentials)) ?? noCredentials()
-      )
+      const { authClient } = new Storage().storageTransport
+      return (await authClient.getAccessToken().catch(noCredentials)) ?? noCredentials()
     },
     azure: async (resource, signal) => {
       const { identityTokenSource } = await import('../object-store/azure/identity.ts')

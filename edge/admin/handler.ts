@@ -69,7 +69,7 @@ export async function handle(
     route,
     caller: adminCallerOf(context, isMonitoring === true),
     params: context.req.param(),
-    query: parseQuery(query, context.req.queries()),
+    query: parseQuery(query, context.req.queries() as Record<string, string[]>),
     body: body && parseBody(schema, body),
   }
   const response = await deps.admin.serve(request).catch((error: unknown) => {

@@ -267,7 +267,8 @@ describe('keep() on GCS', () => {
   using('gs://b?', {})
   const object = (more = {}): Reply => ({ body: { name: 'k', generation: '1', ...more } })
   const retention = { mode: 'Locked', retainUntilTime: UNTIL.toISOString() }
-  const sdk = () => new Storage({ apiEndpoint: endpoint }).bucket('b')
+  // Without a project and a key, the SDK would look for the machine's identity.
+  const sdk = () => new Storage({ apiEndpoint: endpoint, projectId: 'p', apiKey: 'k' }).bucket('b')
   /** The SDK leaves out the API's path on a custom endpoint. */
   const essence = (at: number): object => {
     const { call = '', query, body = '' } = heard[at] ?? {}

@@ -18,8 +18,8 @@ describe('parseXml()', () => {
     expect(textOf(root, 'Absent')).toBe('')
   })
 
-  it('round-trips any text through escapeXml()', () => {
-    fc.assert(
+  it('round-trips any text through escapeXml()', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(textOf(parseXml(`<a><b>${escapeXml(text)}</b></a>`), 'b')).toBe(text)
       }),
@@ -45,9 +45,9 @@ describe('parseXml()', () => {
     expect(() => parseXml(document)).toThrow('the response')
   })
 
-  it('terminates on arbitrary input', () => {
+  it('terminates on arbitrary input', async () => {
     const piece = fc.constantFrom('<a>', '</a>', '<b/>', '&lt;', '&', '<', '>', '<!--', '-->', 'x')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
         try {
           parseXml(pieces.join(''))

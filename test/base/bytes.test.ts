@@ -1,5 +1,5 @@
 // Tests the comparison and the concatenation of bytes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { concatBytes, equalLongBytes } from '../../src/base/bytes.ts'
 
@@ -15,9 +15,9 @@ test('equalLongBytes() finds a difference at any position, length and alignment'
 })
 
 describe('concatBytes()', () => {
-  test('joins views of any length in order', () => {
+  test('joins views of any length in order', async () => {
     const view = fc.uint8Array().map((bytes) => bytes.subarray(1, -1))
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(view), (parts) => {
         expect([...concatBytes(parts)]).toEqual(parts.flatMap((part) => [...part]))
       }),

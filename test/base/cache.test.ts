@@ -1,5 +1,5 @@
 // Compares Cache with a plain list, oldest first.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Cache } from '../../src/base/collections/cache.ts'
 
@@ -13,8 +13,8 @@ const STEP = fc.tuple(
   fc.nat(12),
 )
 
-test('a Cache holds the entries that were used last, within its bounds', () => {
-  fc.assert(
+test('a Cache holds the entries that were used last, within its bounds', async () => {
+  await fc.assert(
     fc.property(BOUNDS, fc.array(STEP, { size: 'medium' }), (bounds, steps) => {
       const { entriesMax = Infinity, sizeMax = Infinity, keepsNewest = false } = bounds
       const cache = new Cache<number, number>({ ...bounds, sizeOf: (value) => value })

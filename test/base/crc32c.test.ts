@@ -1,5 +1,5 @@
 // Tests CRC-32C against published values and a bitwise reference, and tests combining checksums.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32c, crc32cCombine, crc32cRange } from '../../src/base/crc32c.ts'
 
@@ -28,8 +28,8 @@ describe('crc32c()', () => {
     expect(crc32c(bytes)).toBe(expected)
   })
 
-  test('matches the bitwise reference, also incrementally', () => {
-    fc.assert(
+  test('matches the bitwise reference, also incrementally', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), (bytes, cut) => {
         const at = Math.min(cut, bytes.length)
         expect(crc32c(bytes)).toBe(reference(bytes))
@@ -46,8 +46,8 @@ describe('crc32c()', () => {
 })
 
 describe('crc32cCombine()', () => {
-  test('combines the checksums of adjacent ranges', () => {
-    fc.assert(
+  test('combines the checksums of adjacent ranges', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ maxLength: 300 }), (a, b) => {
         const whole = new Uint8Array([...a, ...b])
         expect(crc32cCombine(crc32c(a), crc32c(b), b.length)).toBe(crc32c(whole))

@@ -1,10 +1,10 @@
 // Compares FairSet with a plain list.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { FairSet } from '../../src/base/collections/fair-set.ts'
 
-test('FairSet.victim is the oldest item of an owner with the most items', () => {
-  fc.assert(
+test('FairSet.victim is the oldest item of an owner with the most items', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(11), { size: 'medium' }), (toggles) => {
       const set = new FairSet<number>()
       const items = new Set<number>()

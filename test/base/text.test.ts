@@ -1,5 +1,5 @@
 // Tests encoding detection and the errors reported for invalid text.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { TextError, findInvalidUtf8, textOf, toUtf8 } from '../../src/base/text.ts'
 
@@ -20,11 +20,11 @@ describe('findInvalidUtf8()', () => {
     }
   }
 
-  test('agrees with the decoder of the platform on any bytes', () => {
+  test('agrees with the decoder of the platform on any bytes', async () => {
     const near = fc.constantFrom(0x41, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc1, 0xc2)
     const lead = fc.constantFrom(0xdf, 0xe0, 0xe1, 0xec, 0xed, 0xee, 0xef, 0xf0, 0xf1, 0xf4, 0xf5)
     const bytes = fc.array(fc.oneof(near, lead), { maxLength: 12 })
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (list) => {
         const input = Uint8Array.from(list)
         const at = findInvalidUtf8(input)

@@ -1,13 +1,13 @@
 // Tests the varints and the text of Writer.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Reader } from '../../src/base/reader.ts'
 import { Writer } from '../../src/base/writer.ts'
 
 describe('Writer.varlong()', () => {
-  it('writes the zigzag of every safe integer, in as few bytes as it takes', () => {
+  it('writes the zigzag of every safe integer, in as few bytes as it takes', async () => {
     const largest = Number.MAX_SAFE_INTEGER
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.maxSafeInteger(),
@@ -29,9 +29,9 @@ describe('Writer.varlong()', () => {
   })
 })
 
-it('Writer.text() writes UTF-8, wherever the ASCII of a text ends', () => {
+it('Writer.text() writes UTF-8, wherever the ASCII of a text ends', async () => {
   const ascii = fc.string({ unit: 'binary-ascii', maxLength: 60, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(ascii, fc.constantFrom('', '\x80', 'é', '😀', '\ud800'), ascii, (...parts) => {
       const expected = new TextEncoder().encode(parts.join(''))
       const to = new Writer(1)

@@ -1,7 +1,7 @@
 // Tests the bench's load generator, counting, bare server and checks. No test asserts a speed.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { p99Between } from './cluster/stability.ts'
 import { startBareServer } from '../../src/cli/limits/bare-server.ts'
@@ -26,8 +26,8 @@ let compiled: Promise<LoadClient> | null = null
 const nativeClient = (): Promise<LoadClient> => (compiled ??= openLoadClient('native'))
 
 describe('the load generator', () => {
-  test('sends batches that a broker accepts', () => {
-    fc.assert(
+  test('sends batches that a broker accepts', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 60 }), fc.nat(300), (records, bytes) => {
         const rules = { ...RULES, maxBytes: 1 << 20, nowMs: Date.now() }
         const verdict = new BatchVerdict()
@@ -80,8 +80,8 @@ test('comparisonLines() shows a worse median as a ratio below 100 %', () => {
 })
 
 describe('Histogram', () => {
-  test('reports quantiles within two percent after a merge', () => {
-    fc.assert(
+  test('reports quantiles within two percent after a merge', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0.001, max: 1e5, noNaN: true }), { minLength: 1 }),
         (ms) => {

@@ -1,5 +1,5 @@
 // Tests frame assembly, pausing and memory accounting with arbitrarily split input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { KiB, MiB } from '../../src/base/units.ts'
@@ -70,8 +70,8 @@ function expectFrames(frames: readonly Uint8Array[], sizes: readonly number[]): 
 }
 
 describe('FrameInput', () => {
-  it('push() hands out every frame once and in order, however the bytes are cut', () => {
-    fc.assert(
+  it('push() hands out every frame once and in order, however the bytes are cut', async () => {
+    await fc.assert(
       fc.property(anySizes, anyPieces, (sizes, pieces) => {
         // Delivering large frames in tiny chunks is slow and adds no coverage.
         const total = sizes.reduce((sum, size) => sum + size, 0)
@@ -101,8 +101,8 @@ describe('FrameInput', () => {
     }
   })
 
-  it('resume() continues after a pause without losing or repeating frames', () => {
-    fc.assert(
+  it('resume() continues after a pause without losing or repeating frames', async () => {
+    await fc.assert(
       fc.property(anySizes, anyPieces, fc.integer({ min: 1, max: 4 }), (sizes, pieces, every) => {
         const memory = new FrameMemory(64 * MiB)
         const { frames, take } = taker((index) => index % every === 0)
@@ -118,8 +118,8 @@ describe('FrameInput', () => {
     )
   })
 
-  it('resume() redelivers a deferred frame, which keeps its memory', () => {
-    fc.assert(
+  it('resume() redelivers a deferred frame, which keeps its memory', async () => {
+    await fc.assert(
       fc.property(anySizes, anyPieces, fc.integer({ min: 1, max: 4 }), (sizes, pieces, every) => {
         const memory = new FrameMemory(64 * MiB)
         const { frames, take } = taker()

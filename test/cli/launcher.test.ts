@@ -108,9 +108,9 @@ describe('bin/stratalog', () => {
 
   test.each([
     ['v20.20.2', 2],
-    ['v22.17.9', 2],
-    ['v22.18.0', 0],
+    ['v25.9.0', 2],
     ['v26.0.0', 0],
+    ['v27.1.0', 0],
   ])('judges a system Node %s', async (version, code) => {
     const bin = await install('clone', 'src/cli/main.ts')
     await put('path/node', `#!/bin/sh\n[ "$1" = --version ] && echo ${version}\nexit 0\n`)
@@ -119,7 +119,7 @@ describe('bin/stratalog', () => {
     expect(done.code).toBe(code)
     if (code === 2) {
       expect(done.err).toMatch(
-        /^stratalog: .* is Node v2.*, which is too old; run 'npm ci' in .*, or install Node 22\.18/,
+        /^stratalog: .* is Node v2.*, which is too old; run 'npm ci' in .*, or install Node 26/,
       )
     }
   })
@@ -131,14 +131,14 @@ describe('bin/stratalog', () => {
     await chmod(join(folder, 'path/node'), 0o755)
     const path = { PATH: `${join(folder, 'path')}:/usr/bin:/bin` }
     const app = join(folder, 'app')
-    const newer = `run 'npm install node@24' in ${app}, or install Node 22.18 or newer`
+    const newer = `run 'npm install node@26' in ${app}, or install Node 26 or newer`
     expect(call(bin, [], path)).toMatchObject({ code: 2, err: expect.stringContaining(newer) })
     // Follow the advice in the error message.
     await linkNode('app/node_modules/.bin')
     expect(call(bin, [], path)).toMatchObject({ code: 0, err: '' })
     await rm(join(app, 'package.json'))
     await rm(join(app, 'node_modules/.bin/node'))
-    expect(call(bin, [], path).err).toMatch(/too old; install Node 22\.18 or newer\n$/)
+    expect(call(bin, [], path).err).toMatch(/too old; install Node 26 or newer\n$/)
   })
 
   test("limits a gateway's malloc arenas, unless the user has chosen a number", async () => {

@@ -1,5 +1,5 @@
 // Tests PersistentMap against Map, including hash collisions and structural sharing.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { PersistentMap } from '../../src/cluster/persistent-map.ts'
 import { cpuNow } from '../cpu-time.ts'
@@ -19,8 +19,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 )
 
 describe('PersistentMap', () => {
-  it('behaves like Map and never changes a frozen version', () => {
-    fc.assert(
+  it('behaves like Map and never changes a frozen version', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const model = new Map<string, number>()
         const versions: [PersistentMap<string, number>, Map<string, number>][] = []

@@ -1,5 +1,5 @@
 // Tests the Raft file formats with golden bytes, round trips and malformed input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { term } from '../../src/base/units.ts'
 import * as format from '../../src/cluster/raft/raft-format.ts'
@@ -79,8 +79,8 @@ describe('The files of the metadata quorum', () => {
     )
   })
 
-  test('a batch round-trips only at its original position', () => {
-    fc.assert(
+  test('a batch round-trips only at its original position', async () => {
+    await fc.assert(
       fc.property(entries, fc.nat(), fc.nat(1000), (list, nonce, at) => {
         const bytes = format.encodeBatch(crc32c, list, { nonce, at, batch: 3 })
         const file = new Uint8Array(at + bytes.length)
@@ -97,8 +97,8 @@ describe('The files of the metadata quorum', () => {
     )
   })
 
-  test('a snapshot round-trips', () => {
-    fc.assert(
+  test('a snapshot round-trips', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(), fc.uint8Array({ maxLength: 200 }), (index, at, data) => {
         const members = membership([{ id: 4, disk: 1 }], [9])
         const snapshot = { index, term: term(at), membership: members, data }
@@ -110,8 +110,8 @@ describe('The files of the metadata quorum', () => {
     )
   })
 
-  test('no reader throws anything but a refusal on hostile bytes', () => {
-    fc.assert(
+  test('no reader throws anything but a refusal on hostile bytes', async () => {
+    await fc.assert(
       fc.property(fc.nat(9), fc.uint8Array({ maxLength: 200 }), (target, bytes) => {
         run(Uint8Array.of(target, ...bytes))
       }),

@@ -1,5 +1,5 @@
 // Tests metadata records with round trips, golden bytes and malformed input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import type { MetadataRecord } from '../../src/cluster/records.ts'
@@ -92,8 +92,8 @@ export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 describe('metadata records', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(fc.array(anyRecord, { maxLength: 5 }), (records) => {
         expect(decodeEntry(encodeEntry(records))).toEqual(records)
       }),
@@ -141,8 +141,8 @@ describe('metadata records', () => {
     for (const [record, bytes] of golden) expect(hex(encodeEntry([record]))).toBe(bytes)
   })
 
-  it('are refused with FormatError when cut anywhere, unknown, too new or too long', () => {
-    fc.assert(
+  it('are refused with FormatError when cut anywhere, unknown, too new or too long', async () => {
+    await fc.assert(
       fc.property(anyRecord, fc.nat(), (record, cut) => {
         const bytes = encodeEntry([record])
         const short = bytes.subarray(0, 1 + (cut % (bytes.length - 1)))
@@ -154,8 +154,8 @@ describe('metadata records', () => {
     expect(() => decodeEntry(Uint8Array.of(4, 4, 0, 2, 2))).toThrow('left over')
   })
 
-  it('throw only FormatError on malformed input and never allocate for a false count', () => {
-    fc.assert(
+  it('throw only FormatError on malformed input and never allocate for a false count', async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ maxLength: 80 }),
         fc.integer({ min: 1, max: 24 }),

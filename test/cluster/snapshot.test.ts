@@ -1,6 +1,6 @@
 // Tests metadata snapshots with round trips, golden bytes and malformed input.
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import * as brokers from '../../src/cluster/decide/brokers.ts'
@@ -75,8 +75,8 @@ const content = (image: ClusterImage): unknown => ({
 })
 
 describe('metadata snapshots', () => {
-  it('round-trip', () => {
-    fc.assert(
+  it('round-trip', async () => {
+    await fc.assert(
       fc.property(history, (log) => {
         const image = replay(ClusterImage.empty(), log)
         const bytes = encodeSnapshot(image)
@@ -86,8 +86,8 @@ describe('metadata snapshots', () => {
     )
   })
 
-  it('plus the rest of the log equal a full replay', () => {
-    fc.assert(
+  it('plus the rest of the log equal a full replay', async () => {
+    await fc.assert(
       fc.property(history, fc.nat(), (log, where) => {
         const cut = where % (log.length + 1)
         const snapshot = encodeSnapshot(replay(ClusterImage.empty(), log.slice(0, cut)))
@@ -118,8 +118,8 @@ describe('metadata snapshots', () => {
 })
 
 describe('imageDelta()', () => {
-  it('lists exactly the changes, whether they came from entries or from a snapshot', () => {
-    fc.assert(
+  it('lists exactly the changes, whether they came from entries or from a snapshot', async () => {
+    await fc.assert(
       fc.property(history, fc.nat(), (log, where) => {
         const cut = where % (log.length + 1)
         const before = replay(ClusterImage.empty(), log.slice(0, cut))

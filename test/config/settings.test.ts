@@ -1,5 +1,5 @@
 // Tests the setting tables and the resolution of broker and topic values.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { BROKER_SETTINGS, brokerSetting } from '../../src/config/broker-settings.ts'
 import { LONG_MAX, canonical, settingFault } from '../../src/config/setting.ts'
@@ -125,8 +125,8 @@ describe('settingFault()', () => {
     expect(fault('zzz', '1')).toBe('Unknown topic config name: zzz')
   })
 
-  it('never throws, whatever the text', () => {
-    fc.assert(
+  it('never throws, whatever the text', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom(...TOPIC_SETTINGS, ...BROKER_SETTINGS),
         fc.string(),
@@ -166,8 +166,8 @@ describe('a value that passes its check', () => {
     expect(new Settings().topic(configs)).toMatchObject(meant)
   })
 
-  it('has a stable canonical form', () => {
-    fc.assert(
+  it('has a stable canonical form', async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(...rows), texts, (setting, some) => {
         const value = some.join('')
         if (settingFault(setting, value) !== null) return
@@ -196,14 +196,14 @@ describe('a stored value that no version can read', () => {
     expect(settings.topicFaults(stored)).toHaveLength(3)
   })
 
-  it('never throws', () => {
+  it('never throws', async () => {
     const any = fc.dictionary(
       fc
         .constantFrom(...TOPIC_SETTINGS, ...BROKER_SETTINGS.filter((row) => row.dynamic))
         .map(({ name }) => name),
       fc.oneof(fc.string(), fc.string({ unit: 'binary' })),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(any, any, (shared, own) => {
         const settings = new Settings()
         settings.setDynamic({ own: NONE, shared: map(shared) })
@@ -284,10 +284,10 @@ describe('Settings.topic()', () => {
 })
 
 describe('quorumOf()', () => {
-  it('keeps W + R > N except for available [INV-26]', () => {
+  it('keeps W + R > N except for available [INV-26]', async () => {
     const mode = fc.constantFrom('majority' as const, 'strong' as const)
     const replicas = fc.integer({ min: 1, max: 9 })
-    fc.assert(
+    await fc.assert(
       fc.property(mode, replicas, fc.integer({ min: 1, max: 12 }), (replicationMode, n, least) => {
         const { write, seal } = quorumOf(
           { writeQuorum: -1, replicationMode, minInsyncReplicas: least },

@@ -1,6 +1,6 @@
 // The Compression contract. Data must round-trip, output of other encoders must decode, and
 // malformed or oversized input must throw FormatError and no other error.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { CODECS, type Codec, type Compression } from '../../src/ports/compression.ts'
@@ -107,8 +107,8 @@ export function compressionContract(name: string, make: () => Compression): void
         expect(isFormatError(() => compression.decompress(codec, packed, 0))).toBe(true)
       })
 
-      test('round-trips arbitrary bytes from a subarray', () => {
-        fc.assert(
+      test('round-trips arbitrary bytes from a subarray', async () => {
+        await fc.assert(
           fc.property(fc.uint8Array({ maxLength: 500 }), (bytes) => {
             const packed = compression.compress(codec, bytes)
             const around = new Uint8Array(packed.length + 20)
@@ -149,8 +149,8 @@ export function compressionContract(name: string, make: () => Compression): void
         expect(Buffer.compare(compression.decompress(codec, packed, 2000), bytes)).toBe(0)
       })
 
-      test('refuses noise', () => {
-        fc.assert(
+      test('refuses noise', async () => {
+        await fc.assert(
           fc.property(fc.uint8Array({ maxLength: 200 }), (noise) => {
             isFormatError(() => {
               expect(compression.decompress(codec, noise, 4096).length).toBeLessThanOrEqual(4096)

@@ -1,7 +1,7 @@
 // The contract of a TableEngine: under any sequence of updates, settings and restarts, its indexes
 // agree with a model that searches a list. It needs no test runner, so it runs on every runtime.
 import { deepStrictEqual } from 'node:assert'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { compareBytes, concatBytes, equalBytes, hex } from '../../src/base/bytes.ts'
 import { OperatingError } from '../../src/base/errors.ts'
 import { CODECS } from '../../src/ports/compression.ts'
@@ -260,7 +260,7 @@ export function tableIndexContract(
 ): Promise<void> {
   const steps = fc.array(step, { minLength: 4, maxLength: 16, size: 'max' })
   return fc.assert(
-    fc.asyncProperty(steps, (some) => run(rig, some)),
-    { includeErrorInReport: true, ...options },
+    fc.property(steps, (some) => run(rig, some)),
+    options,
   )
 }

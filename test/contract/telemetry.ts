@@ -1,6 +1,6 @@
 // The Telemetry contract, for implementations that can render their metrics as text.
 import { describe, expect, test } from 'vitest'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
 import type { ParsedFamily } from '../platform/exposition-parser.ts'
 import { parseMetrics } from '../platform/exposition-parser.ts'
@@ -96,9 +96,9 @@ export function telemetryContract(name: string, make: () => ReadableTelemetry): 
       expect(families.get('good')?.samples[0]?.value).toBe(7)
     })
 
-    test('arbitrary labels and help texts round-trip', () => {
+    test('arbitrary labels and help texts round-trip', async () => {
       const text = fc.string({ unit: 'binary', maxLength: 12 })
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(fc.oneof(text, fc.constantFrom('\\', '"', '\n', '\\n', '{}', ',', '\\"')), {
             minLength: 1,

@@ -1,6 +1,6 @@
 // Tests malformed and malicious input. The problem locates the error, and the log stays unchanged.
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { fromBase64, toBase64 } from '../../src/base/base64.ts'
 import { JsonReader } from '../../edge/json/json-reader.ts'
@@ -107,7 +107,7 @@ test.each([
   expect(failures).toEqual([])
 })
 
-test('JsonReader accepts exactly the same input as JSON.parse', () => {
+test('JsonReader accepts exactly the same input as JSON.parse', async () => {
   const accepts = (take: () => unknown): boolean => {
     try {
       take()
@@ -129,7 +129,7 @@ test('JsonReader accepts exactly the same input as JSON.parse', () => {
     fc.json(),
     fc.array(pieces, { maxLength: 8 }).map((all) => all.join('')),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       const reader = new JsonReader(utf8(text))
       const isTaken = accepts(() => {
@@ -143,8 +143,8 @@ test('JsonReader accepts exactly the same input as JSON.parse', () => {
   )
 })
 
-test('base64 round-trips any bytes, and timestamps match Date', () => {
-  fc.assert(
+test('base64 round-trips any bytes, and timestamps match Date', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       const text = Buffer.from(bytes).toString('base64')
       expect(toBase64(bytes)).toBe(text)
@@ -153,6 +153,6 @@ test('base64 round-trips any bytes, and timestamps match Date', () => {
     }),
   )
   const dates = fc.date({ min: new Date(0), max: new Date('9999-12-31'), noInvalidDate: true })
-  fc.assert(fc.property(dates, (date) => parseTime(date.toISOString()) === date.getTime()))
+  await fc.assert(fc.property(dates, (date) => parseTime(date.toISOString()) === date.getTime()))
   expect(parseTime('1969-12-31T23:30-01:00')).toBe(30 * 60_000)
 })

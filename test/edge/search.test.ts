@@ -1,5 +1,5 @@
 // Tests searches of in-memory topics: the terms, resuming, and the limits on a search.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Caller } from '../../edge/auth/caller.ts'
 import { replacing } from '../../edge/deps.ts'
@@ -49,14 +49,14 @@ const recordOf = (value: string): BatchRecord =>
   ({ key: null, value: utf8(value), headers: [] }) as unknown as BatchRecord
 
 describe('matcherOf()', () => {
-  test('finds text wherever String.includes() does, in any case', () => {
+  test('finds text wherever String.includes() does, in any case', async () => {
     const textOf = (maxLength: number, ...letters: string[]): fc.Arbitrary<string> =>
       fc.string({ unit: fc.constantFrom(...letters), minLength: 1, maxLength, size: 'max' })
     for (const letters of [Array.from('abAB'), Array.from('aüÜσςΣ€'), Array.from('рРѠЀ')]) {
       const agrees = (text: string, value: string): boolean =>
         matcherOf({ text, key: null, header: null }).matches(recordOf(value)) ===
         value.toUpperCase().includes(text.toUpperCase())
-      fc.assert(fc.property(textOf(6, ...letters), textOf(40, ...letters), agrees), {
+      await fc.assert(fc.property(textOf(6, ...letters), textOf(40, ...letters), agrees), {
         numRuns: 1_000,
       })
     }

@@ -3,7 +3,7 @@
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { tmpdir } from 'node:os'
-import { Miniflare, type MiniflareOptions } from 'miniflare'
+import { Miniflare, convertV4MiniflareOptions, type V4MiniflareOptions } from 'miniflare'
 import { must } from '../../src/base/assert.ts'
 import { bundle } from '../../infra/release/bundle.ts'
 
@@ -30,14 +30,14 @@ const RUNTIME = {
  * Starts Miniflare. Its disposal returns before its files are deleted, so they live in a directory
  * that `stop` removes.
  */
-export function openMiniflare(options: MiniflareOptions): {
+export function openMiniflare(options: V4MiniflareOptions): {
   readonly miniflare: Miniflare
   stop(): Promise<void>
 } {
   const { TMPDIR } = process.env
   const folder = fs.mkdtempSync(join(tmpdir(), 'workerd-'))
   process.env['TMPDIR'] = folder
-  const miniflare = new Miniflare({ ...RUNTIME, ...options })
+  const miniflare = new Miniflare(convertV4MiniflareOptions({ ...RUNTIME, ...options }))
   if (TMPDIR === undefined) delete process.env['TMPDIR']
   else process.env['TMPDIR'] = TMPDIR
   const stop = async (): Promise<void> => {

@@ -1,5 +1,5 @@
 // Tests the search, truncation and encoding of aborted transaction lists.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -35,8 +35,8 @@ const listOf = (spans: readonly AbortedSpan[]): AbortedList => {
 }
 
 describe('AbortedList', () => {
-  it('collect() finds every overlap over two segments and stops when none is left [F10]', () => {
-    fc.assert(
+  it('collect() finds every overlap over two segments and stops when none is left [F10]', async () => {
+    await fc.assert(
       fc.property(anySpans, fc.nat(90), fc.nat(30), fc.nat(100), (spans, from, length, border) => {
         const to = from + Math.max(length, 1)
         const older = listOf(spans.filter((span) => span.lastOffset < border))
@@ -52,8 +52,8 @@ describe('AbortedList', () => {
     )
   })
 
-  it('decode() reverses encode(), also in chunks, and rejects unordered entries', () => {
-    fc.assert(
+  it('decode() reverses encode(), also in chunks, and rejects unordered entries', async () => {
+    await fc.assert(
       fc.property(anySpans, fc.nat(30), (spans, split) => {
         const list = listOf(spans)
         const first = Math.min(split, spans.length)

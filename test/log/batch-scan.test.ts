@@ -1,5 +1,5 @@
 // Tests that batch scans distinguish clean ends, torn tails and corruption.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import { BatchFault } from '../../src/log/segment/batch-check.ts'
@@ -131,8 +131,8 @@ describe('scanBytes()', () => {
     expect(result.gaps).toEqual([expect.objectContaining({ fromOffset: 1, toOffset: 2 })])
   })
 
-  it('neither throws nor accepts invalid batches on hostile bytes', () => {
-    fc.assert(
+  it('neither throws nor accepts invalid batches on hostile bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.nat(3), (noise, keep) => {
         const good = joined(log(keep, 20))
         const result = scan(joined([good, noise]))
@@ -194,9 +194,9 @@ describe('markerOf()', () => {
     expect(markerOf(bytes, 0, bytes.length)).toEqual({ commit, coordinatorEpoch: 77 })
   })
 
-  it('returns null for bytes that are not a marker', () => {
+  it('returns null for bytes that are not a marker', async () => {
     expect(markerOf(makeBatch({ base: 0, count: 0, delta: 0 }), 0, 101)).toBe(null)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (payload) => {
         const bytes = makeBatch({ base: 0, payload })
         const marker = markerOf(bytes, 0, bytes.length)

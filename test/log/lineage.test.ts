@@ -1,5 +1,5 @@
 // Tests the lookups, truncation and encoding of the leader epoch history.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { AssertionError } from '../../src/base/assert.ts'
 import { FormatError } from '../../src/base/errors.ts'
@@ -71,8 +71,8 @@ describe('Lineage', () => {
     expect(cut.latestEpoch).toBe(null)
   })
 
-  it('slice() of adjacent ranges concatenates to the original', () => {
-    fc.assert(
+  it('slice() of adjacent ranges concatenates to the original', async () => {
+    await fc.assert(
       fc.property(anyEntries, fc.nat(200), (entries, at) => {
         const whole = lineageOf(...entries)
         const end = offset(1_000)
@@ -91,8 +91,8 @@ describe('Lineage', () => {
     )
   })
 
-  it('decode() reverses encode() and rejects truncated input', () => {
-    fc.assert(
+  it('decode() reverses encode() and rejects truncated input', async () => {
+    await fc.assert(
       fc.property(anyEntries, (entries) => {
         const to = new Writer()
         lineageOf(...entries).encode(to)

@@ -1,5 +1,5 @@
 // Tests idempotence checks, transaction tracking and producer snapshots.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { FormatError } from '../../src/base/errors.ts'
@@ -301,7 +301,7 @@ class Model {
 }
 
 describe('Producers', () => {
-  it('agree with a model that searches the whole log, over histories and reloads [I6]', () => {
+  it('agree with a model that searches the whole log, over histories and reloads [I6]', async () => {
     const step = fc.oneof(
       {
         weight: 8,
@@ -329,7 +329,7 @@ describe('Producers', () => {
         arbitrary: fc.record({ kind: fc.constant('watermark' as const), lag: fc.nat(9) }),
       },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 80 }),
         fc.constantFrom(0, INT32_MAX - 6),

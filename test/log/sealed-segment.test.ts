@@ -1,6 +1,6 @@
 // Tests lookups in sealed segments, the index cache and corruption detection.
 import { readFileSync, writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
@@ -194,18 +194,18 @@ describe('decodeFooter()', () => {
     }
   })
 
-  it('refuses a file of another length, and arbitrary bytes', () => {
+  it('refuses a file of another length, and arbitrary bytes', async () => {
     expect(() => decodeFooter(crypto, bytes, bytes.length + 1)).toThrow(FormatError)
     expect(() => decodeFooter(crypto, bytes.subarray(0, -1), bytes.length - 1)).toThrow(FormatError)
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (noise) => {
         expect(() => decodeFooter(crypto, noise, noise.length)).toThrow(FormatError)
       }),
     )
   })
 
-  it('throws only FormatError for invalid fields with valid CRCs', () => {
-    fc.assert(
+  it('throws only FormatError for invalid fields with valid CRCs', async () => {
+    await fc.assert(
       fc.property(fc.nat(115), fc.nat(255), fc.nat(4_000), (at, value, size) => {
         const lying = Uint8Array.from(bytes)
         const start = lying.length - FOOTER_BYTES

@@ -1,5 +1,5 @@
 // Tests the encoding of segment trailers and block hashes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -44,8 +44,8 @@ const anySections = fc.array(
 )
 
 describe('encodeTrailer()', () => {
-  it('is read back by decodeFooter(), unknown kinds of sections too', () => {
-    fc.assert(
+  it('is read back by decodeFooter(), unknown kinds of sections too', async () => {
+    await fc.assert(
       fc.property(anyState, anySections, fc.boolean(), (state, sections, compacted) => {
         const cleanedTo = compacted ? state.endOffset : offset(0)
         const parts = { state, sections, compacted, cleanedTo, indexInterval: 65_536 }
@@ -103,8 +103,8 @@ describe('hashFile()', () => {
 })
 
 describe('every reader of segment bytes', () => {
-  it('refuses arbitrary bytes with FormatError and nothing else', () => {
-    fc.assert(
+  it('refuses arbitrary bytes with FormatError and nothing else', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400, size: 'max' }), (bytes) => run(bytes)),
       { numRuns: 3_000 },
     )

@@ -1,6 +1,6 @@
 // Tests writing and loading sidecar checkpoints, including torn and corrupt blocks.
 import { readFileSync, writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { offset } from '../../src/base/units.ts'
@@ -66,7 +66,7 @@ function written(steps: readonly number[], closed: boolean): Written {
 describe('SegmentTail.load()', () => {
   it('restores the state of each checkpoint, from which appends continue', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.nat(12), { minLength: 1, maxLength: 6 }),
         fc.boolean(),
         async (steps, closed) => {
@@ -133,7 +133,7 @@ describe('SegmentTail.load()', () => {
   it('throws only FormatError for invalid content with a valid CRC', async () => {
     const { file, data } = written([4], false)
     await fc.assert(
-      fc.asyncProperty(fc.nat(file.bytes.length - 1), fc.nat(255), async (at, value) => {
+      fc.property(fc.nat(file.bytes.length - 1), fc.nat(255), async (at, value) => {
         const lying = Uint8Array.from(file.bytes)
         lying[at] = value
         const view = new DataView(lying.buffer)

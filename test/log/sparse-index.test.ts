@@ -1,5 +1,5 @@
 // Tests the lookups, prefix CRCs, size and encoding of the sparse index.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { offset } from '../../src/base/units.ts'
@@ -47,8 +47,8 @@ function built(batches: readonly Placed[], interval: number): SegmentBuilder {
 }
 
 describe('SparseIndex', () => {
-  it('floor() agrees with a linear search: the interval holds the batch with the offset', () => {
-    fc.assert(
+  it('floor() agrees with a linear search: the interval holds the batch with the offset', async () => {
+    await fc.assert(
       fc.property(anyBatches, fc.integer({ min: 62, max: 2_000 }), (batches, interval) => {
         const { index, endOffset, dataLength } = built(batches, interval)
         for (let target = 1_000; target < endOffset; target++) {
@@ -64,8 +64,8 @@ describe('SparseIndex', () => {
     )
   })
 
-  it('firstReaching() leads to the first batch with the time, in any order of times [L9]', () => {
-    fc.assert(
+  it('firstReaching() leads to the first batch with the time, in any order of times [L9]', async () => {
+    await fc.assert(
       fc.property(anyBatches, fc.integer({ min: 62, max: 2_000 }), (batches, interval) => {
         const { index, dataLength } = built(batches, interval)
         for (let time = 0; time <= 51; time++) {
@@ -82,8 +82,8 @@ describe('SparseIndex', () => {
     )
   })
 
-  it('has a prefix CRC over exactly the first 21 bytes of each batch of its interval', () => {
-    fc.assert(
+  it('has a prefix CRC over exactly the first 21 bytes of each batch of its interval', async () => {
+    await fc.assert(
       fc.property(anyBatches, fc.integer({ min: 62, max: 6_000 }), (batches, interval) => {
         const { index, dataLength } = built(batches, interval)
         for (let i = 0; i < index.length; i++) {
@@ -125,8 +125,8 @@ describe('SparseIndex', () => {
     expect(index.firstReaching(Number.MAX_SAFE_INTEGER)).toBe(0)
   })
 
-  it('decode() restores the entries and rejects misordered ones', () => {
-    fc.assert(
+  it('decode() restores the entries and rejects misordered ones', async () => {
+    await fc.assert(
       fc.property(anyBatches, (batches) => {
         const { index, dataLength } = built(batches, 100)
         const bytes = Uint8Array.from(index.entryBytes())

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Election } from '../../infra/operator/election.ts'
 import { core, Kube } from '../../infra/operator/kube.ts'
@@ -10,7 +10,7 @@ const event = fc.constantFrom('run', 'run', 'run', 'run', 'run', 'tick', 'flap',
 const events = fc.array(fc.tuple(fc.nat(2), event), { minLength: 300, maxLength: 300 })
 
 test('at most one instance leads, whatever the delays, and the leader writes nothing', async () => {
-  const property = fc.asyncProperty(events, async (script) => {
+  const property = fc.property(events, async (script) => {
     const api = new MemoryApi()
     const kube = new Kube(api, 'own')
     let nowMs = 0

@@ -6,7 +6,7 @@ import {
   snappyCompress,
   snappyDecompress,
 } from '@platformatic/wasm-utils'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../src/base/errors.ts'
 import { xxhash32 } from '../../src/base/codecs/xxhash32.ts'
@@ -28,8 +28,8 @@ const matching = fc
   })
 
 describe('createCompression()', () => {
-  test('decompresses output of the LZ4 and Snappy library', () => {
-    fc.assert(
+  test('decompresses output of the LZ4 and Snappy library', async () => {
+    await fc.assert(
       fc.property(matching, (bytes) => {
         const lz4 = lz4Compress(Buffer.from(bytes))
         expect(Buffer.compare(compression.decompress('lz4', lz4, bytes.length), bytes)).toBe(0)

@@ -1,17 +1,17 @@
 // Tests that BatchWriter produces the same bytes as buildBatch.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { BatchWriter } from '../../src/record/batch-writer.ts'
 import type { BatchOptions } from '../../src/record/builder.ts'
 import { NOW, anyRecords, build, tools, utf8 } from './support.ts'
 
-test('BatchWriter matches buildBatch byte for byte, also when reused', () => {
+test('BatchWriter matches buildBatch byte for byte, also when reused', async () => {
   const writer = new BatchWriter(tools.crypto)
   const senders = fc.constantFrom<BatchOptions>(
     {},
     { producerId: 2 ** 52 + 5, producerEpoch: 3, baseSequence: 7 },
   )
-  fc.assert(
+  await fc.assert(
     fc.property(anyRecords, senders, (records, sender) => {
       writer.reset()
       for (const { timestampMs, key, value, headers = [] } of records) {

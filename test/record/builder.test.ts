@@ -1,5 +1,5 @@
 // Tests the batch builder against golden bytes and with round trips.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
 import { recompress } from '../../src/record/builder.ts'
@@ -44,8 +44,8 @@ describe('buildBatch()', () => {
     expect(header.crc(batch, 0)).toBe(tools.crypto.crc32c(batch.subarray(21)))
   })
 
-  test('round-trips any records in every codec: null, empty, repeated headers, order [P21]', () => {
-    fc.assert(
+  test('round-trips any records in every codec: null, empty, repeated headers, order [P21]', async () => {
+    await fc.assert(
       fc.property(anyRecords, fc.constantFrom(...CODECS), (records, codec) => {
         const batch = build(records, { codec, baseOffset: 1000 })
         const read = readAll(batch)

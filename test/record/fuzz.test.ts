@@ -1,5 +1,5 @@
 // A smoke test of the record and compression fuzz targets. The fuzz lane runs them for longer.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
 import * as compression from '../fuzz/targets/compression.ts'
@@ -14,8 +14,8 @@ const damage = (bytes: Uint8Array, hits: readonly (readonly [number, number])[])
 }
 const hits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 5 })
 
-test('the record target survives damaged batches', () => {
-  fc.assert(
+test('the record target survives damaged batches', async () => {
+  await fc.assert(
     fc.property(anyRecords, fc.constantFrom(...CODECS), hits, (records, codec, where) => {
       record.run(damage(build(records, { codec }), where))
     }),
@@ -23,8 +23,8 @@ test('the record target survives damaged batches', () => {
   )
 })
 
-test('the compression target survives damaged streams and noise', () => {
-  fc.assert(
+test('the compression target survives damaged streams and noise', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 300 }),
       fc.constantFrom(...CODECS),

@@ -1,5 +1,5 @@
 // Tests batch header fields, stamping, and checksum updates after a timestamp change.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { crc32cRange } from '../../src/base/crc32c.ts'
 import { FormatError } from '../../src/base/errors.ts'
@@ -56,7 +56,7 @@ describe('header fields', () => {
 })
 
 describe('int64At()', () => {
-  test('reads every safe integer and refuses every other', () => {
+  test('reads every safe integer and refuses every other', async () => {
     const edge = 2n ** 53n
     const any = fc.oneof(
       fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }),
@@ -64,7 +64,7 @@ describe('int64At()', () => {
       fc.bigInt({ min: -edge - 3n, max: -edge + 3n }),
       fc.maxSafeInteger().map(BigInt),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(any, (value) => {
         const bytes = new Uint8Array(8)
         new DataView(bytes.buffer).setBigInt64(0, value)

@@ -1,7 +1,7 @@
 // Tests batch compatibility with kafkajs and @platformatic/kafka, in both directions.
 import { createRequire } from 'node:module'
 import { Reader, createRecordsBatch, readRecordsBatch } from '@platformatic/kafka'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CODECS } from '../../src/ports/compression.ts'
 import type { NewRecord } from '../../src/record/builder.ts'
@@ -60,7 +60,7 @@ describe('kafkajs', () => {
     'writes batches that we accept and read: %s',
     async (codec) => {
       await fc.assert(
-        fc.asyncProperty(common, async (records) => {
+        fc.property(common, async (records) => {
           const base = records[0]?.timestampMs ?? 0
           const made = await kafkajs.batch.RecordBatch({
             compression: CODECS.indexOf(codec),
@@ -94,7 +94,7 @@ describe('kafkajs', () => {
 
   test.each(['none', 'gzip'] as const)('reads our batches: %s', async (codec) => {
     await fc.assert(
-      fc.asyncProperty(common, async (records) => {
+      fc.property(common, async (records) => {
         const decoder = new kafkajs.Decoder(buffer(build(records, { codec, baseOffset: 70 })))
         const read = (await kafkajs.decode(decoder)).records
         const seen = read.map((record) => ({
@@ -112,8 +112,8 @@ describe('kafkajs', () => {
 })
 
 describe('@platformatic/kafka', () => {
-  test.each(CODECS)('writes batches that we accept and read: %s', (codec) => {
-    fc.assert(
+  test.each(CODECS)('writes batches that we accept and read: %s', async (codec) => {
+    await fc.assert(
       fc.property(common, (records) => {
         const made = createRecordsBatch(
           records.map((record) => ({
@@ -139,8 +139,8 @@ describe('@platformatic/kafka', () => {
     )
   })
 
-  test.each(CODECS)('reads our batches and distinguishes null from empty: %s', (codec) => {
-    fc.assert(
+  test.each(CODECS)('reads our batches and distinguishes null from empty: %s', async (codec) => {
+    await fc.assert(
       fc.property(anyRecords, (records) => {
         const bytes = build(records, { codec, baseOffset: 70 })
         const read = readRecordsBatch(Reader.from(buffer(bytes)))

@@ -1,5 +1,5 @@
 // Helpers that build, modify and validate record batches in tests.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { crc32cRange } from '../../src/base/crc32c.ts'
 import { createCompression } from '../../src/platform/compression.ts'
 import { createCrypto } from '../../src/platform/crypto.ts'

@@ -1,6 +1,6 @@
 // Tests the validation of produced batches and the error code of each rejection.
 import { gzipSync } from 'node:zlib'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { CODECS } from '../../src/ports/compression.ts'
@@ -49,8 +49,8 @@ describe('validateBatch() accepts', () => {
     })
   })
 
-  test('every batch from the builder', () => {
-    fc.assert(
+  test('every batch from the builder', async () => {
+    await fc.assert(
       fc.property(anyRecords, fc.constantFrom(...CODECS), (records, codec) => {
         const verdict = verdictOf(build(records, { codec }))
         expect(verdict.message).toBeNull()

@@ -1,5 +1,5 @@
 // Tests that the fast and slow paths of walkRecords agree with RecordCursor.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Writer } from '../../src/base/writer.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -43,8 +43,8 @@ function referenceWalk(bytes: Uint8Array, count: number): object | null {
 }
 
 describe('walkRecords()', () => {
-  test('agrees with RecordCursor on arbitrary records', () => {
-    fc.assert(
+  test('agrees with RecordCursor on arbitrary records', async () => {
+    await fc.assert(
       fc.property(anyRecords, (records) => {
         const section = build(records).subarray(HEADER_BYTES)
         expect(walkRecords(section, 0, section.length, records.length, walk)).toBe(true)
@@ -54,9 +54,9 @@ describe('walkRecords()', () => {
     )
   })
 
-  test('agrees with RecordCursor on corrupted records', () => {
+  test('agrees with RecordCursor on corrupted records', async () => {
     let refused = 0
-    fc.assert(
+    await fc.assert(
       fc.property(anyRecords, fc.nat(), fc.nat(255), (records, where, byte) => {
         const section = Uint8Array.from(build(records).subarray(HEADER_BYTES))
         section[where % section.length] = byte
@@ -132,8 +132,8 @@ describe('walkRecords()', () => {
 })
 
 describe('varints', () => {
-  test('decode the output of the writer and agree with the reader', () => {
-    fc.assert(
+  test('decode the output of the writer and agree with the reader', async () => {
+    await fc.assert(
       fc.property(fc.maxSafeInteger(), fc.integer(), (long, int) => {
         const writer = new Writer()
         writer.varlong(long)

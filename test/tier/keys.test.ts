@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import { headKey, pageKey, parseKey, segmentKey } from '../../src/tier/keys.ts'
@@ -10,8 +10,8 @@ const nonce = fc
   .map((bytes) => Buffer.from(bytes).toString('hex'))
 
 describe('parseKey()', () => {
-  it('parses every generated key', () => {
-    fc.assert(
+  it('parses every generated key', async () => {
+    await fc.assert(
       fc.property(
         identity,
         fc.record({ base: offsets, epoch: fc.nat(2 ** 31 - 1), nonce }),
@@ -47,9 +47,9 @@ describe('parseKey()', () => {
     }
   })
 
-  it('sorts in numeric offset order', () => {
+  it('sorts in numeric offset order', async () => {
     const who = { topicId: '0f5e8b1c-93aa-4c0d-8a51-1b2c3d4e5f60', partition: 0 }
-    fc.assert(
+    await fc.assert(
       fc.property(offsets, offsets, (a, b) => {
         const of = (base: typeof a): string => segmentKey(who, { base, epoch: 1, nonce: '0' })
         expect(of(a) < of(b)).toBe(a < b)

@@ -1,6 +1,6 @@
 // Generates arbitrary messages from a schema. Fields that the version lacks get their defaults, so
 // decode(encode(x)) must equal x.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Field, Kind, ScalarKind, Schema } from '../../src/wire/schema.ts'
 import { defaultOf, isNullable, isPresent, NO_LIMIT } from '../../src/wire/schema.ts'
 

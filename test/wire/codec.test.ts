@@ -1,5 +1,5 @@
 // Tests the generic codec with round trips and malformed input, for every message and version.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError, OperatingError } from '../../src/base/errors.ts'
 import { Reader } from '../../src/base/reader.ts'
@@ -54,9 +54,9 @@ function decodeOrRefuse(schema: Schema<unknown>, version: number, bytes: Uint8Ar
 }
 
 describe.for(schemas.map((schema) => [schema.name, schema] as const))('%s', ([, schema]) => {
-  test('decode(encode(x)) is x in every version and leaves nothing over [W5]', () => {
+  test('decode(encode(x)) is x in every version and leaves nothing over [W5]', async () => {
     for (const version of versionsOf(schema)) {
-      fc.assert(
+      await fc.assert(
         fc.property(messageOf(schema, version), (value) => {
           const reader = new Reader(encodeBytes(schema, version, value))
           expect(decode(schema, version, reader)).toStrictEqual(value)
@@ -67,9 +67,9 @@ describe.for(schemas.map((schema) => [schema.name, schema] as const))('%s', ([, 
     }
   })
 
-  test('decode() refuses every truncation with a FormatError', () => {
+  test('decode() refuses every truncation with a FormatError', async () => {
     for (const version of versionsOf(schema)) {
-      const [value] = fc.sample(messageOf(schema, version), { numRuns: 1, seed: 7 })
+      const [value] = await fc.sample(messageOf(schema, version), { numRuns: 1, seed: 7 })
       const bytes = encodeBytes(schema, version, value)
       const step = Math.max(1, Math.floor(bytes.length / 150))
       const taken: number[] = []
@@ -81,12 +81,12 @@ describe.for(schemas.map((schema) => [schema.name, schema] as const))('%s', ([, 
     }
   })
 
-  test('decode() of flipped bits gives a value or a FormatError, nothing else', () => {
+  test('decode() of flipped bits gives a value or a FormatError, nothing else', async () => {
     for (const version of versionsOf(schema)) {
-      const [value] = fc.sample(messageOf(schema, version), { numRuns: 1, seed: 11 })
+      const [value] = await fc.sample(messageOf(schema, version), { numRuns: 1, seed: 11 })
       const bytes = encodeBytes(schema, version, value)
       if (bytes.length === 0) continue
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.array(fc.nat(bytes.length * 8 - 1), { minLength: 1, maxLength: 4 }),
           (bits) => {

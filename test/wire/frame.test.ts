@@ -1,5 +1,5 @@
 // Tests headers, frame reassembly and the registry's version ranges.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { FormatError } from '../../src/base/errors.ts'
@@ -79,9 +79,9 @@ describe('readRequestHeader()', () => {
     }
   })
 
-  test('gives the same client ids with a cache as without', () => {
+  test('gives the same client ids with a cache as without', async () => {
     const cache = clientIdCache()
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.option(fc.string({ unit: 'binary', maxLength: 4 })),
         fc.nat(),
@@ -159,10 +159,10 @@ describe('frames', () => {
     expect(() => frameLength(bytesOf('80000000'), 0, 16)).toThrow(FormatError)
   })
 
-  test('FrameAssembler gives the same frames however the bytes are cut', () => {
+  test('FrameAssembler gives the same frames however the bytes are cut', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 6 })
     const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 20 })
-    fc.assert(
+    await fc.assert(
       fc.property(frames, cuts, (expected, sizes) => {
         const stream = new Writer()
         for (const frame of expected) {

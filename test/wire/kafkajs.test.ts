@@ -1,7 +1,7 @@
 // Tests wire compatibility with kafkajs, which shares no code with @platformatic/kafka. kafkajs
 // decodes our responses and we decode its requests. Its field names differ from ours, so responses
 // are compared as multisets of values.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
@@ -75,7 +75,7 @@ describe('its decoders read our responses as we meant them', () => {
           allowReplicationFactorChange: fc.constant(true),
         }
       : drawn
-    for (const value of fc.sample(messageOf(api.response, version, draw), {
+    for (const value of await fc.sample(messageOf(api.response, version, draw), {
       numRuns: 15,
       seed: 3,
     })) {
@@ -200,7 +200,7 @@ const requests = callings.flatMap(({ key, versions, ...calling }) => {
 describe('our tables read its requests as it meant them', () => {
   test.for(requests)('%s v%i', async ([, version, { api, names, draw }]) => {
     const request = load(pathOf(api, version, 'request')) as MakeRequest
-    for (const value of fc.sample(messageOf(api.request, version, draw), {
+    for (const value of await fc.sample(messageOf(api.request, version, draw), {
       numRuns: 15,
       seed: 5,
     })) {

@@ -1,6 +1,6 @@
 // Tests wire compatibility with @platformatic/kafka for every shared API and version. The library
 // decodes our responses and we decode its requests.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
@@ -56,6 +56,7 @@ for (const api of apis) {
 const responseNames = (name: string, version: number): Readonly<Record<string, string | null>> => {
   if (name === 'Fetch')
     return version <= 12 ? { topic: 'topicId', records: null } : { records: null }
+  if (name === 'ShareFetch') return { records: null }
   if (name === 'CreateTopics' && version <= 6) return { topicConfigErrorCode: null }
   return name.endsWith('Acls') ? { patternType: 'resourcePatternType' } : {}
 }
@@ -63,6 +64,7 @@ const responseNames = (name: string, version: number): Readonly<Record<string, s
 const drawnResponses: Overrides = {
   errorCode: fc.constantFrom(0, 3),
   partitionErrorCode: fc.constantFrom(0, 3),
+  acknowledgeErrorCode: fc.constantFrom(0, 3),
   // The library parses this field as batches, so it cannot be random.
   records: fc.constant(new Uint8Array(0)),
 }
@@ -108,7 +110,7 @@ describe('its parsers read our responses as we meant them', () => {
     const seen = { count: 0 }
     const drawn =
       name === 'ApiVersions' ? { ...drawnResponses, errorCode: fc.constant(0) } : drawnResponses
-    for (const value of fc.sample(messageOf(api.response, version, drawn), {
+    for (const value of await fc.sample(messageOf(api.response, version, drawn), {
       numRuns: 15,
       seed: 3,
     })) {
@@ -229,12 +231,12 @@ function parametersOf(call: (...args: readonly unknown[]) => unknown): string[] 
 describe('our tables read its requests as it meant them', () => {
   const requests = both.filter(([name]) => name !== 'Produce')
 
-  test.for(requests)('%s v%i', ([name, version, api, { createRequest }]) => {
+  test.for(requests)('%s v%i', async ([name, version, api, { createRequest }]) => {
     if (createRequest === undefined) throw new Error('It has no encoder')
     const calling =
       callings[name]?.find(({ from = 0, to = 99 }) => version >= from && version <= to) ?? {}
     const { fields } = api.request
-    for (const value of fc.sample(messageOf(api.request, version, calling.draw), {
+    for (const value of await fc.sample(messageOf(api.request, version, calling.draw), {
       numRuns: 15,
       seed: 5,
     })) {

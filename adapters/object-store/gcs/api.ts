@@ -1,5 +1,5 @@
-// The Google Cloud Storage requests that store.ts needs. ../gcs.ts implements them with the SDK,
-// and rest.ts with fetch. An error response throws the ResponseError built by `gcsFailure`.
+// The Google Cloud Storage requests that store.ts needs. rest.ts implements them. An error response
+// throws the ResponseError built by `gcsFailure`.
 import type { ObjectSource } from '../../../src/ports/object-store.ts'
 import { ResponseError } from '../shared/failure.ts'
 import type { ReadTarget } from '../http/http.ts'
@@ -23,7 +23,7 @@ export const FIELDS = 'name,size,generation,timeCreated,storageClass,crc32c'
 /** The generation to match. '0' requires an absent object, and undefined is unconditional. */
 export type GcsCondition = string | undefined
 
-/** A GCS client. Aborting the signal rejects a call, although its request may continue. */
+/** A GCS client. Aborting the signal rejects a call, although the server may still apply it. */
 export interface GcsApi {
   readonly keeper?: LoadKeeper
   /** CRC-32C of bytes, continued from `seed`. */

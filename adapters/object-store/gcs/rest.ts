@@ -1,5 +1,4 @@
-// Implements GcsApi over the JSON API for Workers, where Google's SDK does not run. The caller
-// supplies the HTTP client and the access tokens.
+// Implements GcsApi over the JSON API. The caller supplies the HTTP client and the access tokens.
 import { encodeStrictly, pathOf, queryOf, rangeHeader, responseText } from '../http/http.ts'
 import type { Http, HttpResponse, HttpRequest } from '../http/http.ts'
 import { FIELDS, gcsFailure, type GcsApi, type GcsObject } from './api.ts'
@@ -24,7 +23,10 @@ export interface GcsRestDeps {
 }
 
 /** Creates a GcsApi that sends its requests through `deps.http`. */
-export function restApi(deps: GcsRestDeps, location: GcsLocation): GcsApi {
+export function restApi(
+  deps: GcsRestDeps,
+  location: GcsLocation,
+): GcsApi & { readonly send: Http['send'] } {
   const { http, signer } = deps
   const { bucket } = location
   const endpoint = (location.endpoint ?? 'https://storage.googleapis.com').replace(/\/$/, '')
@@ -51,15 +53,17 @@ export function restApi(deps: GcsRestDeps, location: GcsLocation): GcsApi {
     send: (request, other = signal) => send(request, other),
   })
   return {
+    send,
     crc32c: (bytes, seed) => deps.crc32c(bytes, seed),
     putWhole: (key, bytes, { crc32c, condition }, signal) =>
       putWhole(uploadTo(key, condition, signal), bytes, crc32c),
     putParts: (key, source, options, signal) =>
       putResumably(uploadTo(key, options.condition, signal), source, options, signal),
-    get: async (key, range, signal) => {
+    get: async (key, range, signal, into) => {
       const headers = range && { range: rangeHeader(range) }
       const url = `${urlOf(key)}?alt=media`
-      const response = await send({ method: 'GET', url, headers: headers ?? {} }, signal)
+      const request = { method: 'GET', url, headers: headers ?? {}, ...(into && { into }) } as const
+      const response = await send(request, signal)
       return { bytes: response.bytes, generation: response.header('x-goog-generation') ?? '' }
     },
     head: async (key, signal) => {

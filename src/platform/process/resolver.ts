@@ -11,9 +11,9 @@ const [EXTENSION, FORMAT] = import.meta.url.endsWith('.ts')
   ? ['.ts', 'module-typescript']
   : ['.js', 'module']
 
-/** Takes over the imports of this thread from now on. Does nothing on Deno, Bun and Node 22. */
+/** Takes over the imports of this thread from now on. Does nothing on Deno and Bun. */
 export function resolveOwnImports(): void {
-  if (RUNTIME !== 'node' || parseInt(process.versions.node) < 24) return
+  if (RUNTIME !== 'node') return
   module.registerHooks({
     resolve(specifier, context, next) {
       const { parentURL = '' } = context

@@ -39,16 +39,7 @@ export function connectPlain(path: string): Connection {
   }
 }
 
-/** Node 22 warns that the module is experimental. */
-function loadSqlite(): typeof DatabaseSync {
-  const { emitWarning } = process
-  process.emitWarning = () => undefined
-  try {
-    return process.getBuiltinModule('node:sqlite').DatabaseSync
-  } finally {
-    process.emitWarning = emitWarning
-  }
-}
+const loadSqlite = (): typeof DatabaseSync => process.getBuiltinModule('node:sqlite').DatabaseSync
 
 /** Damage has many faces, such as a missing column, so every unknown failure counts as damage. */
 export function sqlError(caught: unknown): OperatingError {

@@ -25,16 +25,7 @@ function faultOf(cause: unknown): 'locked' | 'damaged' | null {
 /** The local copy was damaged and has been removed. */
 export class DamagedCopy extends ProcessorError {}
 
-/** Node 22 warns that the module is experimental. */
-function loadSqlite(): typeof DatabaseSync {
-  const { emitWarning } = process
-  process.emitWarning = () => undefined
-  try {
-    return process.getBuiltinModule('node:sqlite').DatabaseSync
-  } finally {
-    process.emitWarning = emitWarning
-  }
-}
+const loadSqlite = (): typeof DatabaseSync => process.getBuiltinModule('node:sqlite').DatabaseSync
 
 /** Creates and returns the directory for a processor's files. Throws if the runtime has none. */
 export function directoryOf(name: string, stateDir: string | undefined): string {

@@ -1,16 +1,17 @@
 // Tests the block cache on the Workers Cache API.
-import { Miniflare } from 'miniflare'
 import { expect, it } from 'vitest'
 import { openWebBlocks } from '../../../adapters/cache/web-blocks.ts'
 import { SHARED_BLOCK_BYTES_MAX } from '../../../src/ports/shared-cache.ts'
 import { keptBlocksContract, type KeptBlocksFixture } from '../../contract/kept-blocks.ts'
+import { openMiniflare } from '../../edge/worker.ts'
 import { bundle } from '../../../infra/release/bundle.ts'
 
 const code = bundle('test/adapters/cache/web-blocks-worker.ts')
 
 keptBlocksContract('The Cache API in workerd', async (): Promise<KeptBlocksFixture> => {
   const script = (await code).code
-  const worker = new Miniflare({ modules: true, compatibilityDate: '2026-06-01', script })
+  const opened = openMiniflare({ modules: true, script })
+  const worker = opened.miniflare
   const urlOf = (key: string): string => `http://worker/${encodeURIComponent(key)}`
   const puts: Promise<void>[] = []
   return {
@@ -28,7 +29,7 @@ keptBlocksContract('The Cache API in workerd', async (): Promise<KeptBlocksFixtu
     },
     run: (promise) => promise,
     idle: async () => void (await Promise.all(puts)),
-    close: () => worker.dispose(),
+    close: () => opened.stop(),
   }
 })
 

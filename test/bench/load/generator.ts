@@ -32,7 +32,7 @@ const last = args.at(-1) ?? ''
 if (last.startsWith(SHARE)) {
   const share = JSON.parse(last.slice(SHARE.length)) as Share
   process.send?.(await runShare(mode as LoadMode, parseLoadArgs(args.slice(0, -1)), share))
-  process.disconnect()
+  process.disconnect?.()
 } else {
   const result = await runAll(mode as LoadMode, parseLoadArgs(args))
   const rounded = JSON.stringify(result, (_key, value: unknown) =>

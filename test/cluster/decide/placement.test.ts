@@ -1,5 +1,5 @@
 // Tests copyset construction and balanced replica placement.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { Candidate } from '../../../src/cluster/placement/copysets.ts'
 import { copysets as brokerSets } from '../../../src/cluster/placement/copysets.ts'
@@ -15,8 +15,8 @@ const brokers = (count: number, racks: number): Candidate[] =>
   Array.from({ length: count }, (_, i) => ({ id: i + 1, rack: `r${i % racks}`, host: `h${i}` }))
 
 describe('copysets()', () => {
-  it('cover every broker with sets of the requested size, in any input order', () => {
-    fc.assert(
+  it('cover every broker with sets of the requested size, in any input order', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 30 }), fc.integer({ min: 1, max: 5 }), (n, size) => {
         const all = brokers(n, 3)
         const sets = copysets(all, size)
@@ -53,8 +53,8 @@ describe('copysets()', () => {
     for (const set of copysets(all, 3)) expect(new Set(set.map((id) => id % 3)).size).toBe(3)
   })
 
-  it('spread over racks and hosts of unequal size', () => {
-    fc.assert(
+  it('spread over racks and hosts of unequal size', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.nat(4), { minLength: 3, maxLength: 20 }),
         fc.boolean(),

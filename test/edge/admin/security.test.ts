@@ -1,6 +1,6 @@
 // Tests the session and the routes of users, roles, ACLs, quotas and the audit log. The cluster has
 // two brokers, and most requests reach the one that is not the controller through a gateway.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { listed } from '../../../src/broker/http-admin/security/listing.ts'
 import { startBroker } from '../../../src/main.ts'
@@ -263,7 +263,7 @@ test('listed() returns the page that a full sort would', async () => {
   const search = fc.constantFrom('', 'ab')
   const listing = fc.record({ search, offset: fc.nat(12), limit: fc.integer({ min: 1, max: 4 }) })
   await fc.assert(
-    fc.asyncProperty(names, listing, async (all, query) => {
+    fc.property(names, listing, async (all, query) => {
       const found = all.filter((name) => name.toLowerCase().includes(query.search)).sort()
       const items = found.slice(query.offset, query.offset + query.limit)
       const page = await listed({ query, broker: { ports } }, all, (name) => [name], String)

@@ -2,7 +2,7 @@
 // transfers after a failure.
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, describe, expect, test } from 'vitest'
 import { createGateway } from '../../../edge/gateway.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
@@ -146,7 +146,7 @@ describe('GET /v1/archive/{topic}', () => {
 
   test('labels CSV cells as text, base64 or null', async () => {
     await fc.assert(
-      fc.asyncProperty(anyRecords, async (records) => {
+      fc.property(anyRecords, async (records) => {
         const gateway = await openGateway()
         const odd = { timestampMs: 1, key: utf8('=1+1,"\r\n'), value: utf8('a\0b') }
         await append(gateway, [odd, ...records])

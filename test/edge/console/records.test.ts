@@ -1,5 +1,5 @@
 // Tests the pure parts of the Records view: formats, the bounded rows, URLs and the produce form.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { formatted, textOf } from '../../../edge/console/records/bytes.ts'
 import { prepare, type Draft } from '../../../edge/console/records/draft.ts'
@@ -13,10 +13,10 @@ const recordsOf = (count: number, valueOf: (offset: number) => string): LogRecor
   })
 
 describe('formatted()', () => {
-  test('indents like JSON.stringify()', () => {
+  test('indents like JSON.stringify()', async () => {
     const agrees = (values: unknown[]): boolean =>
       formatted(JSON.stringify(values, null, '\t')).text === JSON.stringify(values, null, 2)
-    fc.assert(fc.property(fc.array(fc.jsonValue()), agrees))
+    await fc.assert(fc.property(fc.array(fc.jsonValue()), agrees))
   })
 
   test('keeps all digits, and leaves other text alone', () => {

@@ -1,5 +1,5 @@
 // Tests how the input of the security forms becomes requests.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { limitOf, limitText, principalOf, rulesOf } from '../../../edge/console/security/drafts.ts'
 import type { AclDraft } from '../../../edge/console/security/drafts.ts'
@@ -29,10 +29,10 @@ test('principalOf() adds a type only where none is given', () => {
   expect(principals).toEqual(['User:*', 'Role:r', 'User:CN=a:b'])
 })
 
-test('limitOf() reads what limitText() writes, and refuses other text', () => {
+test('limitOf() reads what limitText() writes, and refuses other text', async () => {
   const key = 'producer_byte_rate'
   const unit = fc.constantFrom(1, 1000, 1024, 2 ** 20, 1e9)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e6 }), unit, (count, size) => {
       expect(limitOf(key, limitText(key, count * size))).toBe(count * size)
     }),

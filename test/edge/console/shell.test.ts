@@ -1,14 +1,14 @@
 // Tests the pure parts of the console's frame: URLs, formats and the order of rows.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { request } from '../../../edge/console/app/api.ts'
 import { href, placeOf, url } from '../../../edge/console/app/url.ts'
 import * as format from '../../../edge/console/ui/format.ts'
 import { pageRange, sorted } from '../../../edge/console/ui/rows.ts'
 
-test('placeOf() reads what href() writes', () => {
+test('placeOf() reads what href() writes', async () => {
   const text = fc.string({ unit: fc.constantFrom(...'a/?#%&=+. é😀'.split(/(?:)/u)), minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text), fc.dictionary(text, text), (path, query) => {
       expect(placeOf(href(path, query))).toEqual({ path, query })
     }),

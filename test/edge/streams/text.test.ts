@@ -1,5 +1,5 @@
 // Tests parsing of stream names, offsets, times and JSON messages.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { joinMessages, splitMessages } from '../../../edge/streams/content.ts'
 import { cursorAfter } from '../../../edge/streams/cursor.ts'
@@ -12,13 +12,13 @@ import { ports } from './support.ts'
 
 const text = new TextDecoder()
 
-test('topicOfStream() gives each path a legal name of its own', () => {
+test('topicOfStream() gives each path a legal name of its own', async () => {
   const nameOf = (path: string): string => topicOfStream(path, ports.crypto)
   expect(nameOf('chat/42_é')).toBe('stream.chat.2f42.5f.c3.a9')
   const long = fc.string({ minLength: 80, maxLength: 300 })
   const path = fc.oneof(fc.string({ minLength: 1 }), fc.string({ unit: 'binary' }), long)
   const pair = fc.tuple(path, path).filter(([a, b]) => a !== '' && a.isWellFormed() && a !== b)
-  fc.assert(
+  await fc.assert(
     fc.property(pair, ([one, other]) => {
       const name = nameOf(one)
       expect([validateTopicName(name), isStreamTopic(name)]).toEqual([null, true])
@@ -42,9 +42,9 @@ test('streamPath() leaves the paths of subscriptions alone', () => {
   expect(streamPath('/v1/stream/a%2Fb%20c')).toBe('a/b c')
 })
 
-test('offsets are in the order of their text', () => {
+test('offsets are in the order of their text', async () => {
   const position = fc.nat({ max: Number.MAX_SAFE_INTEGER })
-  fc.assert(
+  await fc.assert(
     fc.property(position, position, (a, b) => {
       expect(offsetText(a) < offsetText(b)).toBe(a < b)
       expect(parsePosition(offsetText(a), 'offset')).toBe(a)
@@ -55,10 +55,10 @@ test('offsets are in the order of their text', () => {
   }
 })
 
-test('timeOf() reads RFC 3339 as the runtime does, and nothing else', () => {
+test('timeOf() reads RFC 3339 as the runtime does, and nothing else', async () => {
   const noInvalidDate = true
   const [min, max] = [new Date('0001-01-01'), new Date('9999-12-31')]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.date({ min, max, noInvalidDate }), (date) => {
       expect(timeOf(date.toISOString())).toBe(date.getTime())
     }),
@@ -73,7 +73,7 @@ test('timeOf() reads RFC 3339 as the runtime does, and nothing else', () => {
   ])
 })
 
-test('splitMessages() takes one level of an array apart and keeps every byte of its elements', () => {
+test('splitMessages() takes one level of an array apart and keeps every byte of its elements', async () => {
   const apart = (json: string): string[] =>
     splitMessages(utf8(json), 'application/json', 10).map((message) => text.decode(message))
   expect(apart(' [1.0, "a,]\\"[" ,[2,3] ,{"b":[4,5]}, 12345678901234567890] ')).toEqual([
@@ -87,7 +87,7 @@ test('splitMessages() takes one level of an array apart and keeps every byte of 
   expect(() => apart('[1,]')).toThrow('not valid JSON')
   // Between other messages a byte order mark would make the stream unreadable.
   expect([apart('\ufeff[1]'), apart('\ufeff2')]).toEqual([['1'], ['2']])
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.jsonValue()), fc.nat(2), (values, space) => {
       const parts = splitMessages(utf8(JSON.stringify(values, null, space)), 'application/json', 10)
       expect(parts).toHaveLength(values.length)

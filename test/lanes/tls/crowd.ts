@@ -3,7 +3,7 @@
 // connections when all have connected, and again for each message from the lane.
 import { once } from 'node:events'
 import * as net from 'node:net'
-import { PassThrough, Duplex } from 'node:stream'
+import { duplexPair } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as tls from 'node:tls'
 import { rawFrame } from '../../broker/hostile/client.ts'
@@ -24,9 +24,9 @@ const AT_ONCE = 100
 const TICK_MS = 10
 
 async function clientHello(): Promise<Uint8Array> {
-  const writable = new PassThrough()
-  tls.connect({ socket: Duplex.from({ readable: new PassThrough(), writable }) })
-  const [hello] = (await once(writable, 'data')) as [Uint8Array]
+  const [socket, peer] = duplexPair()
+  tls.connect({ socket })
+  const [hello] = (await once(peer, 'data')) as [Uint8Array]
   return hello
 }
 

@@ -1,5 +1,5 @@
 // Tests the records and header fields of filtered batches.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { filterBatch, horizonOf } from '../../../src/log/compaction/filter.ts'
@@ -162,9 +162,9 @@ describe('filterBatch()', () => {
     expect(header.attributes(empty, 0)).toBe(0)
   })
 
-  test('keeps exactly the records that are not superseded, for any content', () => {
+  test('keeps exactly the records that are not superseded, for any content', async () => {
     const modes = fc.constantFrom(...CODECS)
-    fc.assert(
+    await fc.assert(
       fc.property(anyRecords, modes, fc.boolean(), fc.nat(), (records, codec, append, drop) => {
         const time = append ? { logAppendTimeMs: NOW } : {}
         const whole = build(records, { codec, baseOffset: 50, ...time })

@@ -1,5 +1,5 @@
 // Tests the lookups, capacity and memory use of OffsetMap.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { OffsetMap, SLOT_BYTES } from '../../../src/log/compaction/offset-map.ts'
 import { utf8 } from '../../record/support.ts'
@@ -9,8 +9,8 @@ const sized = (keysMax: number, bytesMax = 1 << 20): OffsetMap =>
   new OffsetMap(crypto, { bytesMax, keysMax, loadFactor: 0.9 })
 
 describe('OffsetMap', () => {
-  test('gives the newest offset of each key, like a Map', () => {
-    fc.assert(
+  test('gives the newest offset of each key, like a Map', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 2 }), { maxLength: 300 }), (keys) => {
         const map = sized(keys.length)
         const model = new Map<string, number>()

@@ -1,5 +1,5 @@
 // Tests the retention rules for time, size and log start, separately and combined.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
 import { planRetention } from '../../../src/log/retention/plan.ts'
@@ -137,7 +137,7 @@ describe('planRetention()', () => {
     expect(plan(segments, { ms: 0, countMax: 0 })).toMatchObject({ count: 0, dropBelow: 0 })
   })
 
-  test('keeps its invariants for any segments and settings', () => {
+  test('keeps its invariants for any segments and settings', async () => {
     const shape = fc.tuple(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: -1, max: NOW }))
     const settings = fc.record({
       ms: fc.integer({ min: -1, max: NOW }),
@@ -147,7 +147,7 @@ describe('planRetention()', () => {
       limit: fc.integer({ min: 30, max: 300 }),
       countMax: fc.integer({ min: 0, max: 40 }),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(shape, { minLength: 3, maxLength: 20 }), settings, (shapes, options) => {
         const segments = chain(...shapes)
         const made = plan(segments, options)

@@ -1,5 +1,5 @@
 // Tests TrustedTime against wall clocks that jump, revert or start out wrong.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { TrustedTime } from '../../../src/log/retention/trusted-time.ts'
 
@@ -119,7 +119,7 @@ describe('TrustedTime', () => {
     for (let minute = 5; minute < 200; minute += 5) expect(look(minute, true)).toBe(0)
   })
 
-  test('never overstates the age of a record appended under a correct clock', () => {
+  test('never overstates the age of a record appended under a correct clock', async () => {
     const step = fc.record({
       elapsedMs: fc.integer({ min: 1000, max: 3 * HOUR }),
       // The clock error from this step on. It is zero half of the time.
@@ -127,7 +127,7 @@ describe('TrustedTime', () => {
       // Whether a record precedes this sample, stamped with the true time or by the clock.
       record: fc.constantFrom('none', 'right', 'clock'),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), (steps) => {
         const time = new TrustedTime()
         let monotonicMs = 0

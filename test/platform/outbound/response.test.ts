@@ -1,5 +1,5 @@
 // The parser of responses, on any division of its input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ResponseReader } from '../../../src/platform/outbound/response.ts'
 
@@ -34,7 +34,7 @@ test('ResponseReader gives up a connection that has more than one response', () 
   expect(read('HTTP/1.1 204 \r\n\r\nH', 99)).toMatchObject([{ isReusable: false }, true])
 })
 
-test('ResponseReader survives hostile bytes', () => {
+test('ResponseReader survives hostile bytes', async () => {
   const words = ['HTTP/1.1 200 ', 'HTTP/1.1 100 ', CHUNKED, 'content-length:', '\r\n', ':', '-1']
   const parts = fc.array(fc.constantFrom(...words, '0', '3', 'f'.repeat(300), '9'.repeat(400)))
   const check = fc.property(parts, fc.integer({ min: 1, max: 99 }), (parts, pieceBytes) => {
@@ -43,5 +43,5 @@ test('ResponseReader survives hostile bytes', () => {
     if (isDone) expect(reply ?? fault).not.toBeNull()
     else expect(isReusable).toBe(false)
   })
-  fc.assert(check, { numRuns: 500 })
+  await fc.assert(check, { numRuns: 500 })
 })

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import * as net from 'node:net'
 import { join } from 'node:path'
-import { Duplex, PassThrough } from 'node:stream'
+import { duplexPair } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import * as tls from 'node:tls'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -261,7 +261,8 @@ describe.each([['node'], ['deno', 'run', '-A'], ['bun']])('TLS on %s', (runtime,
 
   test.each(['NEW', 'http'])('a damaged record closes the connection to %s', async (name) => {
     const raw = plain(name).on('error', () => undefined)
-    const socket = Duplex.from({ readable: raw.pipe(new PassThrough()), writable: raw })
+    const [socket, peer] = duplexPair()
+    raw.pipe(peer).pipe(raw)
     const secure = connect(name, { socket }).on('error', () => undefined)
     secure.write(GET.replace('close', 'keep-alive'))
     await once(secure, 'data')

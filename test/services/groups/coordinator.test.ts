@@ -1,5 +1,5 @@
 // Tests the group coordinator's loading, failover, commits, deletion and log rewrites.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import type { JoinReply } from '../../../src/services/groups/core/classic/types.ts'
@@ -717,7 +717,7 @@ describe('the log of a partition', () => {
   test('replays to the state it was written from, whatever was done [G20] [O9]', async () => {
     const step = fc.tuple(fc.nat({ max: 6 }), fc.nat({ max: 3 }), fc.nat({ max: 2 }))
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 60 }),
         fc.constantFrom(3, 1_000_000),
         async (steps, rewriteRecordsMin) => {

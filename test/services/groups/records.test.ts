@@ -1,5 +1,5 @@
 // Tests that `__consumer_offsets` records match Kafka's format.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import type { CommittedOffset } from '../../../src/services/groups/core/offsets.ts'
@@ -61,8 +61,8 @@ const roundTrip = (record: GroupRecord): GroupRecord | null => {
 }
 
 describe('encodeRecord()', () => {
-  test('round-trips every record', () => {
-    fc.assert(
+  test('round-trips every record', async () => {
+    await fc.assert(
       fc.property(fc.oneof(arbitraryGroup, arbitraryOffset), (record) => {
         expect(roundTrip(record)).toEqual(record)
       }),
@@ -176,9 +176,9 @@ describe('decodeRecord()', () => {
     expect(decodeRecord(unhex('0063000167'), unhex('0000'))).toBeNull()
   })
 
-  test('answers hostile bytes with FormatError only', () => {
+  test('answers hostile bytes with FormatError only', async () => {
     const kinds = fc.constantFrom('0000', '0001', '0002')
-    fc.assert(
+    await fc.assert(
       fc.property(kinds, fc.uint8Array(), fc.uint8Array(), (kind, tail, value) => {
         const key = Uint8Array.from([...unhex(kind), 0, 1, 0x67, ...tail])
         try {

@@ -1,6 +1,6 @@
 // Tests offset commits in transactions on one coordinator: visibility, order, deletion, rewrites
 // and relocation. `replayed` checks that a successor would load the same state from the log.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import {
@@ -282,7 +282,7 @@ describe('a rewrite', () => {
       partition: fc.nat(2),
     })
     let trims = 0
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.array(step, { minLength: 20, maxLength: 60 }),
       async (steps) => {
         const bed = await start({ rewriteRecordsMin: 2 })

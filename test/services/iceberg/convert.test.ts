@@ -29,7 +29,7 @@ afterAll(() => {
 })
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
-const USER_COLUMNS = "COLUMNS(c -> c NOT LIKE 'kafka_%')"
+const USER_COLUMNS = "COLUMNS(lambda c: c NOT LIKE 'kafka_%')"
 let written = 0
 
 /** Returns the selected columns of each row as DuckDB prints them. */

@@ -1,5 +1,5 @@
 import { expect, describe, it } from 'vitest'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FormatError } from '../../../src/base/errors.ts'
 import { MiB } from '../../../src/base/units.ts'
 import { createCrypto } from '../../../src/platform/crypto.ts'
@@ -22,8 +22,8 @@ const entries = fc
   .map((list) => list.map((entry, slot): SlotEntry => ({ ...entry, slot })))
 
 describe('decodeIndex()', () => {
-  it('reverses encodeIndex()', () => {
-    fc.assert(
+  it('reverses encodeIndex()', async () => {
+    await fc.assert(
       fc.property(entries, (list) => {
         expect(decodeIndex(encodeIndex(list, crypto), 1000, crypto)).toEqual(list)
       }),
@@ -43,7 +43,7 @@ describe('decodeIndex()', () => {
     )
   })
 
-  it('refuses every change and every cut of a file, and never anything but FormatError', () => {
+  it('refuses every change and every cut of a file, and never anything but FormatError', async () => {
     const list = ['a#0', 'b#1'].map((key, slot) => ({ key, slot, length: 9, crc: 7, kept: false }))
     const whole = encodeIndex(list, crypto)
     for (let at = 0; at < whole.length; at++) {
@@ -58,7 +58,7 @@ describe('decodeIndex()', () => {
       new DataView(file.buffer).setUint32(bytes.length, crypto.crc32c(bytes))
       return file
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(40), (noise, at) => {
         const body = Uint8Array.from(whole.subarray(0, -4))
         body.set(noise.subarray(0, Math.max(body.length - at, 0)), Math.min(at, body.length))

@@ -1,6 +1,6 @@
 // Property-test generators for manifests, entries and page references. They cover the full range of
 // each format, and every value must round-trip.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { leaderEpoch, offset } from '../../../src/base/units.ts'
 import { BLOCK_BYTES, BlockTableBuilder } from '../../../src/tier/manifest/block-table.ts'
 import type { SegmentEntry } from '../../../src/tier/manifest/entry.ts'

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import { KiB, MiB } from '../../../src/base/units.ts'
@@ -69,8 +69,8 @@ const blockOf = ({ position }: Placed): number => Math.floor(position / BLOCK_BY
 const storedTime = (time: number): number => (time >= 2 ** 48 - 1 ? Infinity : Math.max(time, 0))
 
 describe('BlockTable', () => {
-  it('has rows that match its batches', () => {
-    fc.assert(
+  it('has rows that match its batches', async () => {
+    await fc.assert(
       fc.property(layout, (input) => {
         const table = build(input)
         expect(table.length).toBe(Math.ceil(input.dataLength / BLOCK_BYTES))
@@ -91,8 +91,8 @@ describe('BlockTable', () => {
     )
   })
 
-  it('floor() leads to the batch of every offset', () => {
-    fc.assert(
+  it('floor() leads to the batch of every offset', async () => {
+    await fc.assert(
       fc.property(layout, (input) => {
         const table = build(input)
         for (const [at, batch] of input.batches.entries()) {
@@ -117,8 +117,8 @@ describe('BlockTable', () => {
     )
   })
 
-  it('firstReaching() leads to the first batch of every time', () => {
-    fc.assert(
+  it('firstReaching() leads to the first batch of every time', async () => {
+    await fc.assert(
       fc.property(layout, fc.integer({ min: -1000, max: 12_000 }), (input, any) => {
         const table = build(input)
         for (const time of [any, 0, 1, 2 ** 48, ...input.batches.map((batch) => batch.time)]) {
@@ -145,8 +145,8 @@ describe('BlockTable', () => {
     expect(table.firstReaching(0)).toBe(-1)
   })
 
-  it('refuses rows that are cut short', () => {
-    fc.assert(
+  it('refuses rows that are cut short', async () => {
+    await fc.assert(
       fc.property(fc.nat(300), (size) => {
         const make = (): BlockTable => new BlockTable(new Uint8Array(size))
         if (size % BLOCK_ROW_BYTES === 0) expect(make().length).toBe(size / BLOCK_ROW_BYTES)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { Prng } from '../../../src/base/prng.ts'
 import { MiB, leaderEpoch, offset } from '../../../src/base/units.ts'
@@ -210,7 +210,7 @@ describe('withLineage()', () => {
     expect(joined(of([3, 50]), of([1, 20]))).toEqual(of([1, 20]))
   })
 
-  it('is ordered for any input', () => {
+  it('is ordered for any input', async () => {
     const chain = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.nat(20))).map((steps) => {
       let epoch = -1
       let start = 0
@@ -218,7 +218,7 @@ describe('withLineage()', () => {
         ...steps.map(([rise, length]): [number, number] => [(epoch += rise), (start += length)]),
       )
     })
-    fc.assert(
+    await fc.assert(
       fc.property(chain, chain, (older, known) => {
         const lineage = joined(older, known)
         lineage.forEach((one, i) => {

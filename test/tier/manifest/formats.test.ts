@@ -1,5 +1,5 @@
 // The bytes of heads, pages and entries: round trip, golden, hostile.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { FormatError, OperatingError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
@@ -39,8 +39,8 @@ const readHead = (bytes: Uint8Array): unknown => decodeHead(crypto, bytes)
 const readPage = (bytes: Uint8Array): unknown => Page.open(crypto, bytes)
 
 describe('encodeEntry()', () => {
-  it('is read back by decodeEntry(), and takes no more than entryBytesMax()', () => {
-    fc.assert(
+  it('is read back by decodeEntry(), and takes no more than entryBytesMax()', async () => {
+    await fc.assert(
       fc.property(entryRun(12_345, 1), (entries) => {
         for (const entry of entries) {
           const to = new Writer()
@@ -92,8 +92,8 @@ describe('decodeEntry()', () => {
 })
 
 describe('encodeHead()', () => {
-  it('is read back by decodeHead()', () => {
-    fc.assert(
+  it('is read back by decodeHead()', async () => {
+    await fc.assert(
       fc.property(anyManifest, (manifest) => {
         expect(decodeHead(crypto, encodeHead(crypto, manifest))).toEqual(manifest)
       }),
@@ -147,8 +147,8 @@ describe('decodeHead()', () => {
 })
 
 describe('encodePage()', () => {
-  it('encodes every entry and returns a reference with totals', () => {
-    fc.assert(
+  it('encodes every entry and returns a reference with totals', async () => {
+    await fc.assert(
       fc.property(entryRun(77, 1), (entries) => {
         const { ref, bytes } = encodePage(crypto, entries)
         const page = Page.open(crypto, bytes)
@@ -168,8 +168,8 @@ describe('encodePage()', () => {
     )
   })
 
-  it('matches a linear search by offset and by time', () => {
-    fc.assert(
+  it('matches a linear search by offset and by time', async () => {
+    await fc.assert(
       fc.property(entryRun(10, 1), fc.maxSafeInteger(), (entries, any) => {
         const page = Page.open(crypto, encodePage(crypto, entries).bytes)
         for (const { base, end } of entries) {

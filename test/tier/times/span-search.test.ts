@@ -1,5 +1,5 @@
 // A search by time skips what the index rules out, and never a record of its times.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { KiB, MiB, offset } from '../../../src/base/units.ts'
 import { CODECS } from '../../../src/ports/compression.ts'
@@ -40,7 +40,7 @@ const anyEvent = fc.oneof(
 describe('Archive.spanAt()', () => {
   test('finds every record that a full scan finds, however much is indexed', async () => {
     const events = fc.array(anyEvent, { minLength: 3, maxLength: 12 })
-    const property = fc.asyncProperty(events, async (history) => {
+    const property = fc.property(events, async (history) => {
       const bed = new TimesFixture()
       await bed.days(3)
       for (const event of history) {
@@ -111,7 +111,7 @@ describe('Archive.spanAt()', () => {
   })
 })
 
-test('covering() covers every interval, with few', () => {
+test('covering() covers every interval, with few', async () => {
   const interval = fc.tuple(anyTime, fc.nat(DAY_MS)).map(([at, ms]) => [at, at + ms] as const)
   const property = fc.property(fc.array(interval), fc.integer({ min: 1, max: 4 }), (all, count) => {
     const found = covering(all, count)
@@ -120,5 +120,5 @@ test('covering() covers every interval, with few', () => {
       expect(found.some(([from, to]) => from <= first && last <= to)).toBe(true)
     expect(overlaps(found, { fromMs: 14 * DAY_MS, toMs: Infinity })).toBe(false)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../../src/base/units.ts'
 import { planUpload, type LocalSegment, type UploadPlan } from '../../../src/tier/upload/plan.ts'
@@ -67,13 +67,13 @@ describe('planUpload()', () => {
     expect(plan(row(0, '-500', 10, '-1'), {})).toEqual(nothing)
   })
 
-  it('returns a run of sealed segments contiguous with the archive', () => {
+  it('returns a run of sealed segments contiguous with the archive', async () => {
     const lengths = fc.array(
       fc.tuple(fc.integer({ min: 1, max: 9 }), fc.boolean()).map(([n, s]) => (s ? n : `-${n}`)),
       { minLength: 1, maxLength: 8 },
     )
     const any = fc.nat(60)
-    fc.assert(
+    await fc.assert(
       fc.property(any, lengths, any, fc.option(any), any, (base, input, start, archived, limit) => {
         const segments = row(base, ...input)
         const moment = { logStart: start, archivedEnd: archived, limit, countMax: 3 }

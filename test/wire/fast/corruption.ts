@@ -1,5 +1,5 @@
 // Checks a hand-written decoder against the generic codec on corrupted and truncated messages.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import type { Input, Schema } from '../../../src/wire/schema.ts'
@@ -7,13 +7,13 @@ import { messageOf } from '../arbitrary.ts'
 import { decodeBytes, encodeBytes } from '../support.ts'
 
 /** Asserts that both decoders return the same value or both throw FormatError. */
-export function expectSameOnCorruptInput<T>(
+export async function expectSameOnCorruptInput<T>(
   schema: Schema<T>,
   version: number,
   decodeFast: (bytes: Uint8Array) => T,
-): void {
+): Promise<void> {
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 })
-  fc.assert(
+  await fc.assert(
     fc.property(messageOf(schema, version), damage, fc.nat(), (value, edits, cut) => {
       const bytes = encodeBytes(schema, version, value as Input<T>)
       for (const [at, byte] of edits) bytes[at % bytes.length] = byte

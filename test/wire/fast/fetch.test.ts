@@ -1,5 +1,5 @@
 // Compares the hand-written Fetch codec with the generic codec on valid and corrupted input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { Reader } from '../../../src/base/reader.ts'
@@ -31,8 +31,8 @@ const responseWith = (partition: FetchedPartition): Fetched => ({
 })
 
 describe.for(versions)('decodeFetchRequest() v%i', (version) => {
-  test('matches the generic codec', () => {
-    fc.assert(
+  test('matches the generic codec', async () => {
+    await fc.assert(
       fc.property(messageOf(fetchRequest, version), (value) => {
         const bytes = encodeBytes(fetchRequest, version, value)
         const reader = new Reader(bytes)
@@ -47,8 +47,8 @@ describe.for(versions)('decodeFetchRequest() v%i', (version) => {
     )
   })
 
-  test('rejects exactly the same input as the generic codec', () => {
-    expectSameOnCorruptInput(fetchRequest, version, (bytes) =>
+  test('rejects exactly the same input as the generic codec', async () => {
+    await expectSameOnCorruptInput(fetchRequest, version, (bytes) =>
       decodeFetchRequest(version, new Reader(bytes)),
     )
   })
@@ -81,8 +81,8 @@ function join(parts: readonly Uint8Array[]): Uint8Array {
 const drawn = { records: fc.uint8Array({ maxLength: 300 }) }
 
 describe.for(versions)('encodeFetchResponse() v%i', (version) => {
-  test('writes the same bytes as the generic codec', () => {
-    fc.assert(
+  test('writes the same bytes as the generic codec', async () => {
+    await fc.assert(
       fc.property(messageOf(fetchResponse, version, drawn), (value) => {
         const frame = new Writer()
         const head = { apiVersion: version, correlationId: 99 }

@@ -1,5 +1,5 @@
 // Compares the hand-written Produce codec with the generic codec on valid and corrupted input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { FormatError } from '../../../src/base/errors.ts'
 import { Reader } from '../../../src/base/reader.ts'
@@ -48,8 +48,8 @@ function throughCursor(cursor: ProduceRequestCursor, version: number): ProduceRe
 describe.for(versions)('ProduceRequestCursor v%i', (version) => {
   const cursor = new ProduceRequestCursor()
 
-  test('matches the generic codec', () => {
-    fc.assert(
+  test('matches the generic codec', async () => {
+    await fc.assert(
       fc.property(messageOf(produceRequest, version), fc.nat(9), (value, lead) => {
         const body = encodeBytes(produceRequest, version, value)
         const bytes = new Uint8Array(lead + body.length + 3)
@@ -68,8 +68,8 @@ describe.for(versions)('ProduceRequestCursor v%i', (version) => {
     )
   })
 
-  test('rejects exactly the same input as the generic codec', () => {
-    expectSameOnCorruptInput(produceRequest, version, (bytes) => {
+  test('rejects exactly the same input as the generic codec', async () => {
+    await expectSameOnCorruptInput(produceRequest, version, (bytes) => {
       cursor.reset(bytes, 0, bytes.length, version)
       return throughCursor(cursor, version)
     })
@@ -127,8 +127,8 @@ const drawn = {
 }
 
 describe.for(versions)('writeProduceResponse() v%i', (version) => {
-  test('matches the generic codec and the computed size', () => {
-    fc.assert(
+  test('matches the generic codec and the computed size', async () => {
+    await fc.assert(
       fc.property(messageOf(produceResponse, version, drawn), fc.nat(9), (value, at) => {
         const frame = new Writer()
         const head = { apiVersion: version, correlationId: 77 }
@@ -145,9 +145,9 @@ describe.for(versions)('writeProduceResponse() v%i', (version) => {
     )
   })
 
-  test('writeProduceAck() writes the same bytes for one good partition', () => {
+  test('writeProduceAck() writes the same bytes for one good partition', async () => {
     const text = fc.string({ unit: 'binary', maxLength: 200 })
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.maxSafeInteger(), fc.nat(), (name, baseOffset, partition) => {
         const key =
           version >= 13 ? new Uint8Array(16).fill(partition) : new TextEncoder().encode(name)

@@ -54,7 +54,7 @@ export async function handleRegistry(
     subject,
     context: req.param('context'),
     item,
-    query: req.queries(),
+    query: req.queries() as Record<string, string[]>,
     body: body ? new TextDecoder().decode(body) : '',
   }
   const { code, text, warning } = await deps.registry.serve(request, clientOf(context))

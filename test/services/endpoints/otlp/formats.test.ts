@@ -1,6 +1,6 @@
 // The check of Protobuf, the conversion of JSON and the splitting. The lane `otlp` compares every
 // field with the Collector's decoder.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { JsonReader } from '../../../../edge/json/json-reader.ts'
 import { concatBytes, hex } from '../../../../src/base/bytes.ts'
@@ -162,7 +162,7 @@ describe('split()', () => {
     }
   })
 
-  test('keeps every item that fits, in order and with its resource and unknown fields', () => {
+  test('keeps every item that fits, in order and with its resource and unknown fields', async () => {
     const lengths = fc.array(fc.array(fc.oneof(fc.nat(150), fc.constant(400)), { minLength: 1 }))
     const unknown = bytesOf('f8 06 07')
     const holds = (resources: number[][]): void => {
@@ -185,7 +185,7 @@ describe('split()', () => {
         }
       }
     }
-    fc.assert(fc.property(lengths, holds), { numRuns: 30 })
+    await fc.assert(fc.property(lengths, holds), { numRuns: 30 })
   })
 
   test('splits a metric by its data points, and never gives it two gauges', () => {

@@ -1,7 +1,7 @@
 // A randomized model test of one classic group. Simulated consumers join, heartbeat and compute
 // assignments. The test injects crashes, leaves, slow stores and delays. It checks invariants on
 // every response and again after the group stabilizes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { ErrorCode } from '../../../../src/base/error-codes.ts'
 import { ClassicGroup } from '../../../../src/services/groups/core/classic/group.ts'
@@ -194,8 +194,8 @@ function run(steps: readonly (readonly [number, number])[], initialDelayMs: numb
 describe('ClassicGroup under random clients', () => {
   const step = fc.tuple(fc.nat({ max: 5 }), fc.nat({ max: 11 }))
 
-  test('one owner per partition, no member lost, joins answered [INV-51] [G21] [G5]', () => {
-    fc.assert(
+  test('one owner per partition, no member lost, joins answered [INV-51] [G21] [G5]', async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 120 }),
         fc.constantFrom(0, 3000),
@@ -205,8 +205,8 @@ describe('ClassicGroup under random clients', () => {
     )
   })
 
-  test('is restored exactly from its last stored form [G20]', () => {
-    fc.assert(
+  test('is restored exactly from its last stored form [G20]', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 80 }), (steps) => {
         const world = run(steps, 0)
         const last = world.stores.at(-1)?.group

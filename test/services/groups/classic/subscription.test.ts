@@ -1,5 +1,5 @@
 // Tests the parsing of consumer subscriptions, including malformed ones.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { Writer } from '../../../../src/base/writer.ts'
 import {
@@ -21,8 +21,8 @@ const encode = (version: number, topics: readonly string[], rest: Uint8Array): U
 }
 
 describe('subscribedTopics()', () => {
-  test('reads the topics of any version and ignores trailing bytes [G16]', () => {
-    fc.assert(
+  test('reads the topics of any version and ignores trailing bytes [G16]', async () => {
+    await fc.assert(
       fc.property(
         fc.nat({ max: 5 }),
         fc.array(fc.string()),
@@ -34,11 +34,11 @@ describe('subscribedTopics()', () => {
     )
   })
 
-  test('answers null to bytes that are no subscription, and never throws [G16]', () => {
+  test('answers null to bytes that are no subscription, and never throws [G16]', async () => {
     expect(subscribedTopics(new Uint8Array(0))).toBeNull()
     expect(subscribedTopics(Uint8Array.of(0, 0, 0x7f, 0xff, 0xff, 0xff))).toBeNull()
     expect(subscribedTopics(Uint8Array.of(0, 0, 0, 0, 0, 1, 0, 9, 65))).toBeNull()
-    fc.assert(fc.property(fc.uint8Array(), (bytes) => void subscribedTopics(bytes)))
+    await fc.assert(fc.property(fc.uint8Array(), (bytes) => void subscribedTopics(bytes)))
   })
 
   test('unionOfTopics() returns null if any subscription is unreadable', () => {

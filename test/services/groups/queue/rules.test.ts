@@ -1,5 +1,5 @@
 // Tests the pure rules of share groups: the merge of states, their format and the assignor.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { must } from '../../../../src/base/assert.ts'
 import { hex } from '../../../../src/base/bytes.ts'
@@ -26,8 +26,8 @@ const change = fc
   .record({ startOffset: fc.integer({ min: -1, max: 12 }), stateBatches: fc.array(batch) })
   .map((fields): QueueState => ({ ...NO_STATE, ...fields }))
 
-test('merged() keeps the furthest state of each offset in the fewest batches, in any order', () => {
-  fc.assert(
+test('merged() keeps the furthest state of each offset in the fewest batches, in any order', async () => {
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 1 }), (changes) => {
       const startOffset = Math.max(...changes.map((one) => one.startOffset))
       const all = changes.flatMap((one) => one.stateBatches)
@@ -96,8 +96,8 @@ function assign(ids: readonly number[], partitions: number, before: Map<string, 
 
 const spread = (counts: readonly number[]): number => Math.max(...counts) - Math.min(...counts)
 
-test('sharing() is balanced, and moves at most one sharing member for a join or a leave', () => {
-  fc.assert(
+test('sharing() is balanced, and moves at most one sharing member for a join or a leave', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 6 }),
       fc.array(fc.nat(15), { maxLength: 40, size: 'max' }),

@@ -1,9 +1,10 @@
 // The times that a query can select. DuckDB itself judges whether they omit a selected record.
-import { readFileSync } from 'node:fs'
-import { expect, test } from 'vitest'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { DUCKDB, withEngine } from '../../../../src/services/iceberg/commands/sql/engine.ts'
 import { analyse } from '../../../../src/services/iceberg/commands/sql/statement.ts'
 import { united } from '../../../../src/services/iceberg/commands/sql/types.ts'
+import { testFolder } from '../../../support/scratch.ts'
 
 const T = 'kafka_timestamp'
 const DAY = ['2030-01-31', '2030-02-01'] as const
@@ -13,6 +14,8 @@ const CASES: readonly (readonly [
   times: readonly [string | null, string | null] | null,
 ])[] = [
   [`FROM t WHERE ${T}::DATE = '2030-01-31' AND true`, DAY],
+  [`FROM t WHERE CAST(${T}::timestamp AS date) = '2030-01-31'::timestamptz`, DAY],
+  [`FROM t WHERE ${T}::TIME > '12:00' AND ${T}::VARCHAR > '2030'`, null],
   [`FROM t c WHERE c.${T} >= '2030-01-31' AND '2030-02-01' > ${T}`, DAY],
   [`FROM t WHERE date_trunc('day', ${T}) BETWEEN '2030-01-31' AND '2030-01-31'`, DAY],
   [`FROM t WHERE date_trunc('month', ${T}) = '2030-01-01'`, ['2030-01-01', '2030-02-01']],
@@ -60,6 +63,9 @@ test(
       )
       expect(recent.tables.get('t')?.fromMs).toBeGreaterThan(Date.parse('2020'))
       await expect(analyse(engine, 'INSTALL httpfs')).rejects.toThrow('one SELECT statement')
+      await expect(analyse(engine, 'WITH x AS (DELETE FROM t RETURNING *) FROM x')).rejects.toThrow(
+        'SELECT',
+      )
       expect(await engine.rows("SELECT current_setting('autoinstall_known_extensions')")).toEqual([
         [false],
       ])
@@ -83,9 +89,21 @@ test('DuckDB is no dependency, and the advice names the tested version', () => {
   expect(read('docs/guides/sql.md')).toContain(`${DUCKDB.name}@${DUCKDB.version}`)
 })
 
+test('a DuckDB whose syntax tree is unknown is refused', async () => {
+  const folder = testFolder()
+  mkdirSync(`${folder}/${DUCKDB.name}`, { recursive: true })
+  writeFileSync(`${folder}/${DUCKDB.name}/index.js`, "exports.version = () => 'v3.0.0'")
+  vi.stubEnv('NODE_PATH', folder)
+  onTestFinished(() => void vi.unstubAllEnvs())
+  await expect(withEngine(new AbortController().signal, async () => {})).rejects.toThrow(
+    /v3.0.0 is unknown.*npm install/,
+  )
+})
+
 test('analyse() finds the fields of methods, and those that the selected times must have', () =>
   withEngine(new AbortController().signal, async (engine) => {
     expect((await analyse(engine, 'SELECT a.upper() FROM t')).fields).toContain('a')
+    expect((await analyse(engine, 'SELECT a.b.upper() FROM t')).fields).toEqual(['a', 'b'])
     const { expected } = await analyse(engine, `SELECT user FROM t WHERE ${T} > '2030-01-31'`)
     expect(expected.get('t')).toEqual(['user'])
   }))

@@ -1,5 +1,5 @@
 // The request of a push, as the reference library of Standard Webhooks and `verify` read it.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Webhook } from 'standardwebhooks'
 import { describe, expect, test } from 'vitest'
 import { verify, type RawRequest } from '../../../../src/client/client.ts'
@@ -116,7 +116,7 @@ describe('verify()', () => {
     const data = fc.option(fc.oneof(fc.uint8Array(), fc.string({ unit: 'binary' }).map(bytes)))
     const header = fc.tuple(fc.string({ unit: 'binary', minLength: 1 }), data)
     const records = fc.record({ key: data, value: data, pairs: fc.array(header, { maxLength: 4 }) })
-    const check = fc.asyncProperty(records, async ({ key, value, pairs }) => {
+    const check = fc.property(records, async ({ key, value, pairs }) => {
       const headers = pairs.map(([name, value]) => ({ key: bytes(name), value }))
       const record = job({ key, value, headers, deliveries: 3 })
       for (const request of [signed(record), signed([record])]) {

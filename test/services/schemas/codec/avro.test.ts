@@ -1,6 +1,6 @@
 // The Avro codec, against avsc and against hostile bytes.
 import avro from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { TOO_COSTLY, codecOf, faultOf } from './support.ts'
 
@@ -48,8 +48,8 @@ describe('the Avro codec', () => {
   const codec = codecOf('AVRO', ORDER)
   const reference = avro.Type.forSchema(ORDER as avro.Schema)
 
-  test('writes the bytes that avsc writes, and reads them', () => {
-    fc.assert(
+  test('writes the bytes that avsc writes, and reads them', async () => {
+    await fc.assert(
       fc.property(orders, (order) => {
         const bytes = new Uint8Array(reference.toBuffer(order))
         expect(codec.fromJson(JSON.stringify(order))).toEqual(bytes)
@@ -58,8 +58,8 @@ describe('the Avro codec', () => {
     )
   })
 
-  test('throws only PayloadError for damaged bytes', () => {
-    fc.assert(
+  test('throws only PayloadError for damaged bytes', async () => {
+    await fc.assert(
       fc.property(orders, fc.nat(), fc.nat(255), (order, at, byte) => {
         const bytes = new Uint8Array(reference.toBuffer(order))
         expect(faultOf(() => codec.check(bytes.subarray(0, at % bytes.length)))).not.toBe('')
@@ -69,10 +69,10 @@ describe('the Avro codec', () => {
     )
   })
 
-  test('keeps all 64 bits of a long', () => {
+  test('keeps all 64 bits of a long', async () => {
     const long = codecOf('AVRO', 'long')
     expect([...long.fromJson('-9223372036854775808')]).toEqual([...Array<number>(9).fill(255), 1])
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), fc.nat(63), (full, shift) => {
         const value = full >> BigInt(shift)
         expect(long.decode(long.fromJson(String(value)))).toBe(value)
@@ -109,14 +109,14 @@ describe('the Avro codec', () => {
     expect(again(schema, json)).toBe(json)
   })
 
-  test('writes timestamps as JavaScript does', () => {
+  test('writes timestamps as JavaScript does', async () => {
     const schema = logical('long', 'timestamp-millis')
     const dates = fc.date({
       min: new Date('0000-01-01Z'),
       max: new Date('9999-12-31'),
       noInvalidDate: true,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(dates, (date) => {
         expect(again(schema, String(date.getTime()))).toBe(JSON.stringify(date))
         expect(again(schema, JSON.stringify(date))).toBe(JSON.stringify(date))

@@ -1,6 +1,6 @@
 // The codec of JSON Schema: its translation for Ajv, its shapes, and schemas made to burn CPU.
 import { Ajv } from 'ajv'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compileSearch } from '../../../../src/base/regex/search.ts'
 import { TOO_COSTLY, codecOf, faultOf } from './support.ts'
@@ -12,7 +12,7 @@ const DRAFT_4 = 'http://json-schema.org/draft-04/schema#'
 const DRAFT_2020 = 'https://json-schema.org/draft/2020-12/schema'
 
 describe('the JSON Schema codec', () => {
-  test('agrees with plain Ajv on draft 7', () => {
+  test('agrees with plain Ajv on draft 7', async () => {
     const small = fc.constantFrom(null, true, 0, 1, 2.5, '', 'a', 'ab')
     const names = fc.constantFrom('a', 'b', 'c')
     const { value, schema } = fc.letrec((tie) => {
@@ -43,7 +43,7 @@ describe('the JSON Schema codec', () => {
     })
     const ajv = new Ajv({ strict: false, validateSchema: false, meta: false })
     const plain = (json: unknown): object => JSON.parse(JSON.stringify(json)) as object
-    fc.assert(
+    await fc.assert(
       fc.property(schema, fc.array(value, { minLength: 10 }), (made, values) => {
         const [codec, reference] = [codecOf('JSON', made), ajv.compile(plain(made))]
         for (const json of values) {
@@ -163,7 +163,7 @@ describe('the JSON Schema codec', () => {
 })
 
 describe('compileSearch()', () => {
-  test("agrees with the engine's own search", () => {
+  test("agrees with the engine's own search", async () => {
     const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
       pattern: fc.oneof(
         { maxDepth: 4 },
@@ -192,7 +192,7 @@ describe('compileSearch()', () => {
       ),
     }))
     const texts = fc.array(fc.string({ unit: fc.constantFrom('a', 'b', ' ', 'é'), maxLength: 5 }))
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, texts, (source, samples) => {
         const [search, engine] = [compileSearch(source, () => undefined), new RegExp(source, 'u')]
         expect(samples.map(search)).toEqual(samples.map((sample) => engine.test(sample)))

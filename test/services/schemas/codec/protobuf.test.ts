@@ -1,5 +1,5 @@
 // The Protobuf codec and the framing, against protobufjs and against hostile bytes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import protobuf from 'protobufjs'
 import { describe, expect, test } from 'vitest'
 import { compileCodecs } from '../../../../src/services/schemas/core/codec/compile.ts'
@@ -52,9 +52,9 @@ describe('the Protobuf codec', () => {
     new Uint8Array(reference.encode(reference.fromObject(message)).finish())
   const event = codecOf('PROTOBUF', EVENT)
 
-  test('reads what protobufjs writes, and the reverse', () => {
+  test('reads what protobufjs writes, and the reverse', async () => {
     const options = { longs: String, bytes: String, enums: String, defaults: true }
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (message) => {
         const json = codec.toJson(encode(message))
         expect(JSON.parse(json.replaceAll(/(?<=[{,]"[bdfhj]":)-?\d+/g, '"$&"'))).toEqual(message)
@@ -63,8 +63,8 @@ describe('the Protobuf codec', () => {
     )
   })
 
-  test('throws only PayloadError for damaged bytes', () => {
-    fc.assert(
+  test('throws only PayloadError for damaged bytes', async () => {
+    await fc.assert(
       fc.property(messages, fc.nat(), fc.nat(255), (message, at, byte) => {
         const bytes = encode(message)
         bytes[at % bytes.length] = byte

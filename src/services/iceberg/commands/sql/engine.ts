@@ -8,7 +8,10 @@ import type * as duckdb from '@duckdb/node-api'
 import { OperatingError, asError } from '../../../../base/errors.ts'
 
 /** The package and the version that is tested. */
-export const DUCKDB = { name: '@duckdb/node-api', version: '1.5.5-r.5' } as const
+export const DUCKDB = { name: '@duckdb/node-api', version: '2.0.1-r.2' } as const
+
+/** statement.ts reads the syntax tree, whose form changes with the major version. */
+const KNOWN_VERSIONS = /^v[12]\./
 
 const SETTINGS = `SET TimeZone = 'UTC'; SET parquet_metadata_cache = true;
   SET enable_progress_bar = true; SET enable_progress_bar_print = false; SET progress_bar_time = 0;
@@ -38,7 +41,9 @@ function load(): typeof duckdb {
   try {
     const folders = process.env['NODE_PATH']?.split(delimiter).filter(Boolean) ?? []
     const path = folders.map((folder) => resolve(folder, DUCKDB.name)).find(existsSync)
-    return createRequire(import.meta.url)(path ?? DUCKDB.name) as typeof duckdb
+    const loaded = createRequire(import.meta.url)(path ?? DUCKDB.name) as typeof duckdb
+    if (!KNOWN_VERSIONS.test(loaded.version())) throw new Error(`${loaded.version()} is unknown`)
+    return loaded
   } catch (cause) {
     const [reason] = asError(cause).message.split('\n')
     const state = isAbsent(cause) ? 'is not installed' : `does not load (${reason})`

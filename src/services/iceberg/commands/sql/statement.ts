@@ -24,7 +24,7 @@ export interface Statement {
   readonly expected: ReadonlyMap<string, readonly string[]>
 }
 
-/** A node of DuckDB's syntax tree. Only the members that matter here are listed. */
+/** A node of the syntax tree of DuckDB 1 or 2. Only the members that matter here are listed. */
 interface Node {
   readonly class?: string
   readonly type?: unknown
@@ -32,10 +32,13 @@ interface Node {
   readonly function_name?: string
   readonly catalog?: string
   readonly schema?: string
+  readonly qualified_name?: { readonly path?: readonly string[] }
   readonly lhs?: Node
   /** The call of a table function. */
   readonly function?: Node
   readonly cast_type?: { readonly id: string }
+  readonly type_expr?: { readonly type_name?: string }
+  readonly arguments?: readonly { readonly expression: Node }[]
   readonly children?: readonly Node[]
   readonly child?: Node
   readonly left?: Node
@@ -67,6 +70,9 @@ const ROUNDS = 6
 const LISTINGS = /^("tables"|__show_tables_expanded)$/i
 const READERS = /^(query(_table)?|histogram(_values)?)$/i
 const CLOCKS = /^(current_(date|timestamp)|localtimestamp)$/i
+const TIME_TYPES = /^(date|datetime|timestamp(tz| with time zone)?)$/i
+/** DuckDB 2 allows these in a WITH clause. */
+const CHANGES = /^(?!(SELECT|SET_OPERATION|RECURSIVE_CTE|CTE)_NODE$).*_NODE$/
 /** A semicolon that only line comments follow. It may still be inside a string. */
 const END = /;(?=\s*(--[^\n]*(\n\s*|$))*$)/g
 
@@ -79,15 +85,11 @@ function* nodesOf(tree: unknown, skipped: readonly string[] = []): Generator<Nod
 }
 
 /** Returns the names of a column. The parser takes the `a` of `a.upper()` for a schema. */
-function namesIn({
-  column_names: names,
-  using_columns: using,
-  catalog,
-  schema,
-}: Node): readonly string[] {
-  return (
-    names ?? using ?? [catalog, schema].flatMap((name) => (name && name !== 'main' ? name : []))
-  )
+function namesIn(node: Node): readonly string[] {
+  const path = node.class === 'FUNCTION' ? node.qualified_name?.path : undefined
+  const owners = path?.slice(0, -1) ?? [node.catalog, node.schema]
+  const names = node.column_names ?? node.using_columns
+  return names ?? owners.flatMap((name) => (name && name !== 'main' ? name : []))
 }
 
 /** Returns the fields that a SELECT from `table` alone names, and that `all` do not define. */
@@ -108,7 +110,7 @@ const isConstant = (tree: Node | undefined): boolean =>
   [...nodesOf(tree)].every((node) => {
     const { class: kind = 'CONSTANT', function_name: name = '' } = node
     if (namesIn(node).length > 0) return CLOCKS.test(namesIn(node).join())
-    return /^(CONSTANT|CAST|FUNCTION)$/.test(kind) && !/random|uuid|nextval/.test(name)
+    return /^(CONSTANT|CAST|TYPE|FUNCTION)$/.test(kind) && !/random|uuid|nextval/.test(name)
   })
 
 /** Returns the expression for the column `end` in place of the time, or null if it may decrease. */
@@ -117,17 +119,18 @@ function at(node: Node | undefined, table: string, end: string): Node | null {
     const name = node.column_names?.join('.').toLowerCase()
     return name === TIME || name === `${table}.${TIME}` ? { ...node, column_names: [end] } : null
   }
-  if (
-    node?.class === 'CAST' &&
-    /^(DATE|TIMESTAMP( WITH TIME ZONE)?)$/.test(node.cast_type?.id ?? '')
-  ) {
+  const type = node?.type_expr?.type_name ?? node?.cast_type?.id ?? ''
+  if (node?.class === 'CAST' && TIME_TYPES.test(type)) {
     const child = at(node.child, table, end)
     return child && { ...node, child }
   }
   const isRounding = /^(date_?trunc|date|epoch(_ms)?)$/.test(node?.function_name ?? '')
-  const [inner, ...others] = node?.children?.toReversed() ?? []
-  const child = isRounding && others.every(isConstant) ? at(inner, table, end) : null
-  return child && { ...node, children: [...others.toReversed(), child] }
+  const given = node?.arguments?.map(({ expression }) => expression) ?? node?.children ?? []
+  const others = given.slice(0, -1)
+  const child = isRounding && others.every(isConstant) ? at(given.at(-1), table, end) : null
+  if (child === null) return null
+  const named = node?.arguments?.map((one, i) => ({ ...one, expression: others[i] ?? child }))
+  return named ? { ...node, arguments: named } : { ...node, children: [...others, child] }
 }
 
 const comparison = (type: string, left: Node, right: Node): Node => ({
@@ -202,8 +205,10 @@ export async function analyse(engine: Engine, text: string): Promise<Statement> 
   const sql = await withoutEnd(engine, text)
   const { error_type: failure, error_message: message, statements = [] } = await parse(engine, sql)
   if (failure === 'parser') throw new UsageError(`The query has a ${message}`)
-  if (statements.length !== 1) throw new UsageError('The query must be one SELECT statement')
   const nodes = [...nodesOf(statements)]
+  const isChange = nodes.some(({ type }) => typeof type === 'string' && CHANGES.test(type))
+  if (statements.length !== 1 || isChange)
+    throw new UsageError('The query must be one SELECT statement')
   if (
     nodes.some(({ type, table_name: name }) => type === 'SHOW_REF' && LISTINGS.test(name ?? ''))
   ) {

@@ -1,6 +1,6 @@
 // Queries over several indexes agree with a model that looks at every value. Tiny budgets make
 // small tables take every plan and many steps. QUERY_RUNS sets the number of tables.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   countOrderOf,
@@ -126,7 +126,7 @@ function expected(table: Map<string, Document>, query: Query, sign: number): str
     .map(({ key }) => key)
 }
 
-test('pages and counts agree with the model', () => {
+test('pages and counts agree with the model', async () => {
   const requests = fc.array(request, { minLength: 12, maxLength: 12 })
   const tables = fc.tuple(writes, writes, fc.integer({ min: 1, max: 3 }), requests)
   const property = fc.property(tables, ([before, after, count, asked]) => {
@@ -173,5 +173,8 @@ test('pages and counts agree with the model', () => {
       expect(total).toBe(expected(table, { filter: where, orderBy: null }, 1).length)
     }
   })
-  fc.assert(property, { endOnFailure: true, numRuns: Number(process.env['QUERY_RUNS'] ?? 30) })
+  await fc.assert(property, {
+    endOnFailure: true,
+    numRuns: Number(process.env['QUERY_RUNS'] ?? 30),
+  })
 }, 600_000)
