@@ -62,7 +62,7 @@ export async function buildConsole(root = ROOT): Promise<boolean> {
 
 async function compile(root: string): Promise<{ code: string; inputs: string[] }> {
   const { rolldown } = await import('rolldown').catch((cause: unknown) => {
-    const advice = "run 'npm ci' with the development dependencies, on Node 20.19 or newer"
+    const advice = "run 'npm ci' with the development dependencies, on Node 26 or newer"
     throw new Error(`rolldown does not load; ${advice}`, { cause })
   })
   const build = await rolldown({

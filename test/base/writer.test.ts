@@ -32,11 +32,11 @@ describe('Writer.varlong()', () => {
 it('Writer.text() writes UTF-8, wherever the ASCII of a text ends', async () => {
   const ascii = fc.string({ unit: 'binary-ascii', maxLength: 60, size: 'max' })
   await fc.assert(
-    fc.property(ascii, fc.constantFrom('', '\x80', 'é', '😀', '\ud800'), ascii, (...parts) => {
-      const expected = new TextEncoder().encode(parts.join(''))
+    fc.property(ascii, fc.constantFrom('', '\x80', 'é', '😀', '\ud800'), ascii, (a, b, c) => {
+      const expected = new TextEncoder().encode(a + b + c)
       const to = new Writer(1)
       to.int8(7)
-      expect(to.text(parts.join(''))).toBe(expected.length)
+      expect(to.text(a + b + c)).toBe(expected.length)
       expect([...to.bytes()]).toEqual([7, ...expected])
     }),
     { numRuns: 1_000 },
