@@ -47,7 +47,7 @@ const drawn: Overrides = {
 
 /** Returns the non-empty values as sorted strings. */
 function bagOf(values: readonly unknown[]): string[] {
-  const texts = values.map((value) =>
+  const texts = (values as readonly (Uint8Array | string | number | null)[]).map((value) =>
     value instanceof Uint8Array ? Buffer.from(value).toString('hex') : String(value ?? ''),
   )
   return texts.filter((text) => text !== '0' && text !== '').sort()
