@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests franz-go and sarama. Needs Go 1.26, and the module proxy on the first run.
+# Tests franz-go and sarama. Needs Go 1.27, and the module proxy on the first run.
 # Uses Go's default build cache.
 set -euo pipefail
 LANE_BROKERS=${LANE_BROKERS:-3}

@@ -5,7 +5,7 @@ source "$root/test/lanes/support/apt.sh"
 STORES=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/stores
 export STORES PATH="$root/node_modules/.bin:$STORES/bin:$PATH"
 
-VERSITYGW=github.com/versity/versitygw/cmd/versitygw@v1.8.0
+VERSITYGW=github.com/versity/versitygw/cmd/versitygw@v1.12.0
 FAKE_GCS=github.com/fsouza/fake-gcs-server@v1.56.1
 
 install_faketime() { apt_tool faketime; }
