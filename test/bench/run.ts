@@ -23,7 +23,7 @@ const HELP = `npm run bench -- [options]
   --sustained    measure for 20 seconds, to write more than the caches and journal hold
   --rounds N     report the median of N measurements (default: 5)
   --seconds N    duration of a measurement, after a 1-second warm-up (default: 5)
-  --no-kafka     skip Kafka, which needs Java 17 and Maven
+  --no-kafka     skip Kafka, which needs Java 25 and Maven 3.10
   --systems LIST systems to measure and compare (default: ${SYSTEMS.join()})
   --load KIND    load generator, native or node (default: native if there is a C compiler)
   --dir DIR      parent of the data directories, on the device to test (default: ${tmpdir()})
@@ -87,7 +87,7 @@ async function main(): Promise<number> {
   const reports: RowReport[] = []
   const bench = await open(reports)
   if (flags.table === true && bench.kafka === null) {
-    say('--table compares with Kafka, which needs Java 17 and Maven')
+    say('--table compares with Kafka, which needs Java 25 and Maven 3.10')
     return 2
   }
   // The checkout may change while the rows run.

@@ -69,7 +69,8 @@ export class KafkaHome {
       const pom = fileURLToPath(new URL('pom.xml', import.meta.url))
       const jars = `-DoutputDirectory=${join(home, 'jars')}`
       const scope = '-DincludeScope=runtime'
-      await run(['mvn', '-q', '-B', '-f', pom, 'dependency:copy-dependencies', jars, scope])
+      const goals = ['validate', 'dependency:copy-dependencies']
+      await run(['mvn', '-q', '-B', '-f', pom, ...goals, jars, scope])
       writeFileSync(complete, '')
     }
     return new KafkaHome(home)

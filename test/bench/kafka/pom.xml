@@ -1,6 +1,12 @@
 <!-- The Apache Kafka broker and tools that the benchmark runs. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.stratalog</groupId>
+    <artifactId>toolchains</artifactId>
+    <version>1</version>
+    <relativePath>../../lanes/support/pom.xml</relativePath>
+  </parent>
   <groupId>stratalog.bench</groupId>
   <artifactId>kafka</artifactId>
   <version>1</version>

@@ -7,7 +7,7 @@
 # lane and of ../java/run.sh.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-root=$PWD CACHE=${venv%/*} WORK=${venv%/*}
+CACHE=${venv%/*} WORK=${venv%/*}
 source test/lanes/support/clients.sh
 if install_kafka_jars; then export LANE_KAFKA_JARS=$KAFKA_JARS; else echo 'skip  the Java clients'; fi
 if [ $# = 0 ]; then set -- --seconds 15 --heal-seconds 60; fi

@@ -20,10 +20,7 @@ in_namespaces sh -c 'ip link add name br0 type bridge && ip link add type veth' 
   skip_lane 'needs root, unshare, ip, and a kernel with bridge and veth devices'
 
 venv=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/cluster/venv
-mkdir -p "${venv%/*}"
-(
-  flock 9
-  if [ -f "$venv/done-1" ]; then exit 0; fi
-  python3 -m venv "$venv" && "$venv/bin/pip" install --quiet confluent-kafka==2.16.1 && touch "$venv/done-1"
-) 9>"$venv.lock" || skip_lane 'cannot install confluent-kafka'
+root=$PWD
+source test/lanes/support/toolchains.sh
+install_venv "$venv" confluent-kafka==2.16.2 || skip_lane 'cannot install confluent-kafka'
 export LANE_PYTHON=$venv/bin/python KAFKAJS_NO_PARTITIONER_WARNING=1

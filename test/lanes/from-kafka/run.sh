@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Moves from Apache Kafka 4.3.1 to three brokers with a link over TLS and SASL. Move.java compares
 # both clusters with Kafka's own client, and moves a consumer, a queue and a Kafka Streams application.
-# Needs JDK 17, mvn, Maven Central and openssl.
+# Needs JDK 25, mvn, Maven Central and openssl.
 set -euo pipefail
 LANE_BROKERS=${LANE_BROKERS:-3} CHECK_SECONDS=900
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"

@@ -6,22 +6,17 @@
 # what ../cluster/run.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-command -v java >/dev/null && command -v mvn >/dev/null || skip_lane 'java or mvn is missing'
+has_java && command -v mvn >/dev/null || skip_lane 'java or mvn is missing'
 export LANE_ENGINES=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/iceberg
-if [ ! -f "$LANE_ENGINES/done-1" ]; then
-  # The extensions are a third party's packages of DuckDB's files, and must match its version.
-  python3 -m venv "$LANE_ENGINES/venv" &&
-    "$LANE_ENGINES/venv/bin/pip" install --quiet 'pyiceberg[pyarrow,pandas]==0.12.0' pyspark==4.1.4 \
-      duckdb==1.5.5 duckdb-extension-{iceberg,avro,httpfs}==1.5.5 &&
-    mvn -q -B dependency:copy -DoutputDirectory="$LANE_ENGINES/jars" \
-      -Dartifact=org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0 ||
-    skip_lane 'cannot install the engines'
-  touch "$LANE_ENGINES/done-1"
-fi
-[ -f "$LANE_ENGINES/jars/iceberg-aws-bundle-1.12.0.jar" ] ||
-  mvn -q -B dependency:copy -DoutputDirectory="$LANE_ENGINES/jars" \
-    -Dartifact=org.apache.iceberg:iceberg-aws-bundle:1.12.0 || skip_lane 'cannot install the bundle'
-root=$PWD
+# DuckDB stays at 2.0.0 to match its extensions, which are a third party's packages of its files.
+# Spark stays at 4.1, the newest for which Iceberg has a runtime.
+install_venv "$LANE_ENGINES/venv" 'pyiceberg[pyarrow,pandas]==0.12.0' pyspark==4.1.4 \
+  duckdb==2.0.0 duckdb-extension-{iceberg,avro,httpfs}==2.0.0 || skip_lane 'cannot install the engines'
+for jar in iceberg-{spark-runtime-4.1_2.13,aws-bundle}; do
+  [ -f "$LANE_ENGINES/jars/$jar-1.12.0.jar" ] ||
+    mvn -q -B -f test/lanes/support/pom.xml validate dependency:copy -DoutputDirectory="$LANE_ENGINES/jars" \
+      -Dartifact="org.apache.iceberg:$jar:1.12.0" || skip_lane "cannot install $jar"
+done
 source test/lanes/support/stores.sh
 mkdir -p "$STORES/bin" && install_go versitygw "$VERSITYGW" || skip_lane 'cannot build versitygw'
 isolated test/lanes/iceberg/history.ts

@@ -1,9 +1,13 @@
 <!-- The Java lane: Apache Kafka's own clients and tools, and the program of ours that uses them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.stratalog</groupId>
+  <parent>
+    <groupId>io.stratalog</groupId>
+    <artifactId>toolchains</artifactId>
+    <version>1</version>
+    <relativePath>../support/pom.xml</relativePath>
+  </parent>
   <artifactId>lane-java</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
@@ -23,8 +27,13 @@
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
       <artifactId>slf4j-nop</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the Java clients and command-line tools of Apache Kafka 4.4.0. Needs JDK 17, mvn, and Maven
+# Tests the Java clients and command-line tools of Apache Kafka 4.4.0. Needs JDK 25, mvn, and Maven
 # Central on the first run.
 set -euo pipefail
 LANE_BROKERS=${LANE_BROKERS:-3}

@@ -7,17 +7,12 @@ set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-600}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$root/test/lanes/support/stores.sh"
+source "$root/test/lanes/support/toolchains.sh"
 source "$root/test/lanes/support/vitest.sh"
 
-venv=$CACHE/moto-5.2.7
-if [ ! -f "$venv/done" ]; then
-  if ! { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet --no-compile \
-    'moto[s3]==5.2.7' flask==3.1.3 flask-cors==6.0.5; }; then
-    skip 'classes and locks' 'moto cannot be installed'
-    lane_end
-  fi
-  touch "$venv/done"
-fi
+venv=$CACHE/venv
+install_venv "$venv" --no-compile 'moto[s3]==5.2.7' flask==3.1.3 flask-cors==6.1.0 ||
+  { skip 'classes and locks' 'moto cannot be installed'; lane_end; }
 export PATH=$venv/bin:$PATH AWS_EC2_METADATA_DISABLED=true
 
 install_go_stores

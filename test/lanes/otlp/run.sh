@@ -5,18 +5,20 @@
 # shellcheck source=/dev/null disable=SC2154
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/toolchains.sh"
 export PATH="$root/node_modules/.bin:$PATH"
+
+install_exporters() { install_venv "$CACHE/venv" opentelemetry-{sdk,exporter-otlp-proto-http}==1.46.2; }
 
 install() {
   npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$CACHE" \
     @opentelemetry/{api@1.10.0,{resources,sdk-logs,sdk-metrics,sdk-trace}@3.1.1} \
     @opentelemetry/exporter-{logs,metrics}-otlp-{http,proto}@0.301.0 \
     @opentelemetry/exporter-trace-otlp-{http@0.301.2,proto@0.301.1} &&
-    python3 -m venv "$CACHE/venv" &&
-    "$CACHE/venv/bin/pip" install --quiet opentelemetry-{sdk,exporter-otlp-proto-http}==1.45.2 &&
     touch "$CACHE/done-1"
 }
-if ! { { [ -f "$CACHE/done-1" ] || install; } && go -C "$lane_dir/collector" mod download; } >"$WORK/install.out" 2>&1; then
+if ! { { [ -f "$CACHE/done-1" ] || install; } && install_exporters &&
+  go -C "$lane_dir/collector" mod download; } >"$WORK/install.out" 2>&1; then
   tail -n 3 "$WORK/install.out"
   skip otlp "cannot install OpenTelemetry's packages"
   lane_end

@@ -1,9 +1,13 @@
 <!-- Kafka Streams with its test driver, and a logger. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>io.stratalog</groupId>
+  <parent>
+    <groupId>io.stratalog</groupId>
+    <artifactId>toolchains</artifactId>
+    <version>1</version>
+    <relativePath>../support/pom.xml</relativePath>
+  </parent>
   <artifactId>lane-process-streams</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
@@ -13,8 +17,13 @@
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
+    <dependency>
+      <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
 </project>

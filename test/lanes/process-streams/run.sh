@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares processors with Kafka Streams 4.4.0. Needs JDK 17, mvn and Maven Central.
+# Compares processors with Kafka Streams 4.4.0. Needs JDK 25, mvn and Maven Central.
 #
 #   run.sh [rules] [--cases N]               the same windows, joins, tables and late records
 #   run.sh speed [--only NAME] [--scale X]   words and q5, or keys, scattered or windows

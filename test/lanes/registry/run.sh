@@ -6,19 +6,12 @@
 # packages do not contain them.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/toolchains.sh"
 
 python=$CACHE/venv/bin/python
-install() {
-  python3 -m venv "$CACHE/venv" &&
-    "$python" -m pip install --quiet 'confluent-kafka[avro,json,protobuf]==2.16.1' pytest==9.2.0 \
-      pytest-asyncio==1.5.0 trivup==0.12.2 grpcio-tools==1.86.0 &&
-    touch "$CACHE/venv/done-1"
-}
-if [ ! -f "$CACHE/venv/done-1" ] && ! install >"$WORK/pip.out" 2>&1; then
-  tail -n 3 "$WORK/pip.out"
-  skip python 'cannot install the clients'
-  lane_end
-fi
+install_venv "$CACHE/venv" 'confluent-kafka[avro,json,protobuf]==2.16.2' pytest==9.2.0 \
+  pytest-asyncio==1.5.0 trivup==0.12.2 grpcio-tools==1.86.1 ||
+  { skip python 'cannot install the clients'; lane_end; }
 
 lane_start
 url=http://$(sed -n 's/^ready .*http=\([^ ]*\).*/\1/p' "$WORK/broker$LANE_BROKERS.out")

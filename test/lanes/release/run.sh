@@ -8,6 +8,7 @@ CHECK_SECONDS=${CHECK_SECONDS:-300}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 source "$lane_dir/../support/apt.sh"
 source "$lane_dir/../support/release.sh"
+source "$lane_dir/../support/toolchains.sh"
 export PATH="$root/node_modules/.bin:$PATH"
 archive=$(lane_release)
 built=${archive%/*}
@@ -53,11 +54,7 @@ unpack() {
 }
 
 validate_bill() {
-  if [ ! -f "$CACHE/venv/done-1" ]; then
-    python3 -m venv "$CACHE/venv"
-    "$CACHE/venv/bin/pip" install --quiet 'cyclonedx-python-lib[json-validation]==11.14.0'
-    touch "$CACHE/venv/done-1"
-  fi
+  install_venv "$CACHE/venv" 'cyclonedx-python-lib[json-validation]==11.14.0'
   cmp new/bom.cdx.json "${archive%.tar.gz}.cdx.json"
   "$CACHE/venv/bin/python" "$lane_dir/bill.py" new
 }

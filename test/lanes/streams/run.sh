@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Counts words with Kafka Streams 4.4.0 and exactly_once_v2 on three brokers. Each round kills a
 # broker and the application. Takes `--rounds N` (default: 20), `--seed S` and `--protocol NAME`,
-# which is the application's group.protocol (default: classic and streams in turn). Needs JDK 17,
+# which is the application's group.protocol (default: classic and streams in turn). Needs JDK 25,
 # mvn and Maven Central in addition to what ../cluster/isolate.sh lists.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"

@@ -5,12 +5,11 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 for library in clients stores; do source "$lane_dir/$library.sh"; done
 
-# Commands, and the Debian packages that have them.
+# Commands, and the Debian packages that have them. Debian's Go, Java, Maven and Python are too old.
 declare -A packages=(
   [ip]=iproute2 [unshare]=util-linux [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [strace]=strace
   [faketime]=faketime [curl]=curl [openssl]=openssl [kcat]=kcat [redis-server]=redis-server
   [chromium]=chromium [radosgw]=radosgw [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd
-  [javac]=default-jdk-headless [mvn]=maven [python3]=python3-venv
 )
 
 install_packages() {

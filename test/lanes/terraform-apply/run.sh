@@ -6,15 +6,12 @@
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-3000}
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
+source "$lane_dir/../support/toolchains.sh"
 source "$lane_dir/../support/tools.sh"
 
-venv=$CACHE/moto-5.2.7
+venv=$CACHE/venv
 install_moto() {
-  if [ -f "$venv/installed" ]; then return; fi
-  python3 -m venv "$venv" &&
-    "$venv/bin/pip" install --quiet --no-compile 'moto[ec2,s3,ssm]==5.2.7' flask==3.1.3 \
-      flask-cors==6.0.5 awscli==1.46.3 &&
-    touch "$venv/installed"
+  install_venv "$venv" --no-compile 'moto[ec2,s3,ssm]==5.2.7' flask==3.1.3 flask-cors==6.1.0 awscli==1.46.3
 }
 if ! { terraform_tools aws http && install_moto; }; then
   skip 'terraform apply' 'terraform or moto cannot be installed'

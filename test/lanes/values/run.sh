@@ -5,15 +5,12 @@
 # run is `--chains 10000`. It needs PyPI on the first run, unless LANE_PYTHON has the packages.
 set -uo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
-if [ -z "${LANE_PYTHON:-}" ] && [ ! -f "$CACHE/done-1" ]; then
-  # The extensions are a third party's packages of DuckDB's files, and must match its version.
-  if ! { python3 -m venv "$CACHE/venv" &&
-    "$CACHE/venv/bin/pip" install --quiet 'pyiceberg[pyarrow]==0.12.0' duckdb==1.5.5 \
-      duckdb-extension-{iceberg,avro}==1.5.5 fastavro==1.14.0 grpcio-tools==1.86.0; }; then
-    skip values 'cannot install the readers'
-    lane_end
-  fi
-  touch "$CACHE/done-1"
+source "$lane_dir/../support/toolchains.sh"
+if [ -z "${LANE_PYTHON:-}" ]; then
+  # DuckDB stays at 2.0.0 to match its extensions, which are a third party's packages of its files.
+  install_venv "$CACHE/venv" 'pyiceberg[pyarrow]==0.12.0' duckdb==2.0.0 \
+    duckdb-extension-{iceberg,avro}==2.0.0 fastavro==1.16.0 grpcio-tools==1.86.1 ||
+    { skip values 'cannot install the readers'; lane_end; }
 fi
 mkdir "$WORK/second"
 lane_start --store "file://$WORK/bucket" --mirror "second=file://$WORK/second" \
