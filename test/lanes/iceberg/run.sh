@@ -6,7 +6,7 @@
 # what ../cluster/run.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-has_java && command -v mvn >/dev/null || skip_lane 'java or mvn is missing'
+has_java_tools || skip_lane 'cannot use Java or Maven'
 export LANE_ENGINES=${XDG_CACHE_HOME:-$HOME/.cache}/stratalog-lanes/iceberg
 # DuckDB stays at 2.0.0 to match its extensions, which are a third party's packages of its files.
 # Spark stays at 4.1, the newest for which Iceberg has a runtime.

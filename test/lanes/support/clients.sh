@@ -5,20 +5,13 @@ KAFKA_JARS=$(dirname "$CACHE")/java/lib
 STREAMS_JARS=$(dirname "$CACHE")/streams/lib
 PYTHON_VENV=$(dirname "$CACHE")/librdkafka/venv
 
-has_tools() {
-  local tool
-  for tool in "$@"; do
-    command -v "$tool" >/dev/null || { echo "$tool is missing"; return 1; }
-  done
-}
-
 install_kafka_jars() { install_jars java "$KAFKA_JARS"; }
 install_streams_jars() { install_jars streams "$STREAMS_JARS"; }
 
 # Copies the dependencies of a lane's pom.xml to a directory.
 install_jars() {
   local pom=$root/test/lanes/$1/pom.xml jars=$2 stamp
-  has_java && has_tools mvn || return 1
+  has_java_tools || return 1
   stamp=$jars/done-$(cksum <"$pom" | cut -d' ' -f1)
   if [ -f "$stamp" ]; then return; fi
   rm -rf "$jars"

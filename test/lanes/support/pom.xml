@@ -7,6 +7,7 @@
   <packaging>pom</packaging>
   <properties>
     <maven.compiler.release>25</maven.compiler.release>
+    <maven.minimum>3.10</maven.minimum>
   </properties>
   <build>
     <plugins>
@@ -24,7 +25,7 @@
                   <version>${maven.compiler.release}</version>
                 </requireJavaVersion>
                 <requireMavenVersion>
-                  <version>3.10</version>
+                  <version>${maven.minimum}</version>
                 </requireMavenVersion>
               </rules>
             </configuration>

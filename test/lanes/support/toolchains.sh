@@ -1,5 +1,5 @@
-# Checks the versions of Java and Python, and installs Python packages. Source it with `root` set.
-# Go checks its version against each go.mod, and Maven against pom.xml in this folder.
+# Checks the versions of Java, Maven and Python, and installs Python packages. Source it with `root`
+# set. Go checks its own version against each go.mod.
 
 # `at_least NAME NEEDED FOUND` compares two versions, and says so if the tool is too old or missing.
 at_least() {
@@ -8,12 +8,15 @@ at_least() {
   return 1
 }
 
-has_java() {
-  local tool needed
-  needed=$(sed -n 's/.*<maven.compiler.release>\(.*\)<.*/\1/p' "$root/test/lanes/support/pom.xml")
+pom_property() { sed -n "s/.*<$1>\(.*\)<.*/\1/p" "$root/test/lanes/support/pom.xml"; }
+
+has_java_tools() {
+  local tool
   for tool in java javac; do
-    at_least "$tool" "$needed" "$("$tool" --version 2>/dev/null | awk 'NR == 1 { print $2 }')" || return
+    at_least "$tool" "$(pom_property maven.compiler.release)" \
+      "$("$tool" --version 2>/dev/null | awk 'NR == 1 { print $2 }')" || return
   done
+  at_least Maven "$(pom_property maven.minimum)" "$(mvn -B -v 2>/dev/null | grep -oP 'Apache Maven \K[\d.]+')"
 }
 
 # `install_venv DIR [pip's arguments]` makes a virtual environment. It is kept until the arguments

@@ -227,7 +227,7 @@ def check(name, topic, records, fate):
     expect(len(stored) == len(records), 'the number of rows', len(records), len(stored))
     readers = {
         'pyiceberg': ('typed', False, rows_of(StaticTable.from_metadata(location).scan().to_arrow())),
-        'DuckDB': ('typed', False, rows_of(engine.execute('FROM iceberg_scan(?)', [location]).to_arrow_table())),
+        'DuckDB': ('typed', False, rows_of(engine.sql('FROM iceberg_scan(?)', params=[location]).to_arrow_table())),
     }
     # The other readers need all records in the log.
     if 'compact' not in fate:
