@@ -245,4 +245,4 @@ for form, (name, topic) in enumerate(TOPICS.items(), 1):
 rows = catalog.load_table(('topics', TOPICS['avro'])).scan().to_arrow()
 duckdb.sql("SET TimeZone = 'UTC'")
 found = aggregates(1, table_column)
-compare('Iceberg table', dict(zip(found, duckdb.sql(f'{select(found)} FROM rows').fetchone())))
+compare('Iceberg table', dict(zip(found, duckdb.sql(f'{select(found)} FROM rows').fetchall()[0])))

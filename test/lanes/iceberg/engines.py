@@ -46,7 +46,7 @@ def duckdb():
     db = example('import duckdb')['db']
     line = """concat_ws('|', kafka_partition, kafka_offset, epoch_ms(kafka_timestamp), decode(kafka_key), path, n,
         CASE WHEN tags IS NULL THEN 'none' ELSE coalesce(array_to_string(tags, ','), '') END)"""
-    run = lambda sql: db.sql(sql).fetchone()
+    run = lambda sql: db.sql(sql).fetchall()[0]
     # The version hint leads to the same metadata without a catalog.
     tables = [os.path.abspath(path) for path in glob.glob('bucket/*/*/iceberg/topics')]
     hinted = sum(run(f"SELECT count(*) FROM iceberg_scan('{path}')")[0] for path in tables)
