@@ -5,7 +5,6 @@
 # among the faults of faults.ts. It needs Go on the first run, and what ../cluster/run.sh needs.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../cluster/isolate.sh"
-root=$PWD
 source test/lanes/support/stores.sh
 mkdir -p "$STORES/bin" && install_go versitygw "$VERSITYGW" || skip_lane 'cannot build versitygw'
 isolated test/lanes/endurance/endurance.ts "$@"

@@ -19,7 +19,7 @@ func startAtEarliest(cl *kgo.Client, group string) {
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 		ResourceName: group,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "share.auto.offset.reset", Value: kmsg.StringPtr("earliest")},
+			{Name: "share.auto.offset.reset", Value: new("earliest")},
 		},
 	}}
 	if code := got(request.RequestWith(ctx, cl)).Resources[0].ErrorCode; code != 0 {
