@@ -106,7 +106,7 @@ services:
 
   # An S3 server. Each folder of /buckets is a bucket.
   bucket:
-    image: versity/versitygw:v1.8.0
+    image: versity/versitygw:v1.12.0
     restart: unless-stopped
     command: [--quiet, --keep-alive, --port, ':7070', posix, /buckets]
     environment:

@@ -187,7 +187,7 @@ describe('keep() on Azure', () => {
   it('locks a blob, and changes its tier in place', async () => {
     const { mode, untilMs } = LOCK
     expect((await keep(LOCK, blob('Cool'), {}, locked))?.lock).toEqual({ mode, untilMs })
-    expect(heard[1]?.headers).toMatchObject({ 'x-ms-immutability-policy-mode': 'Locked' })
+    expect(heard[1]?.headers).toMatchObject({ 'x-ms-immutability-policy-mode': 'locked' })
     expect(await keep(moveTo('Cold'), locked, {}, blob('Cold'))).not.toHaveProperty('markedClass')
     const unable = { status: 409, headers: { 'x-ms-error-code': 'SomeFeatureIsOff' } }
     await expect(keep(LOCK, blob('Cool'), unable)).rejects.toThrow('version-level immutability')

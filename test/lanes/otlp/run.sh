@@ -12,12 +12,11 @@ install_exporters() { install_venv "$CACHE/venv" opentelemetry-{sdk,exporter-otl
 
 install() {
   npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$CACHE" \
-    @opentelemetry/{api@1.10.0,{resources,sdk-logs,sdk-metrics,sdk-trace}@3.1.1} \
-    @opentelemetry/exporter-{logs,metrics}-otlp-{http,proto}@0.301.0 \
-    @opentelemetry/exporter-trace-otlp-{http@0.301.2,proto@0.301.1} &&
-    touch "$CACHE/done-1"
+    @opentelemetry/{api@1.10.0,{resources,sdk-logs,sdk-metrics,sdk-trace}@3.2.0} \
+    @opentelemetry/exporter-{logs,metrics,trace}-otlp-{http,proto}@0.303.0 &&
+    touch "$CACHE/done-2"
 }
-if ! { { [ -f "$CACHE/done-1" ] || install; } && install_exporters &&
+if ! { { [ -f "$CACHE/done-2" ] || install; } && install_exporters &&
   go -C "$lane_dir/collector" mod download; } >"$WORK/install.out" 2>&1; then
   tail -n 3 "$WORK/install.out"
   skip otlp "cannot install OpenTelemetry's packages"

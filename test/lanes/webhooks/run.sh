@@ -7,7 +7,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 export PATH="$root/node_modules/.bin:$PATH"
 
-packages=(stripe@23.2.0 svix@2.8.0 @slack/bolt@5.1.0 @shopify/shopify-api@15.0.0
+packages=(stripe@23.4.0 svix@2.11.2 @slack/bolt@5.2.1 @shopify/shopify-api@15.2.0
   @octokit/webhooks-methods@6.0.0 @octokit/webhooks-examples@7.6.1)
 install() {
   npm install --silent --ignore-scripts --no-audit --no-fund --prefix "$CACHE" "${packages[@]}" &&

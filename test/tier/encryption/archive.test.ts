@@ -201,11 +201,11 @@ test('A gateway without the key writes nothing to the intake', async () => {
 })
 
 test('A Worker reads, and writes only ciphertext to its cache and the intake', async () => {
-  const cachePersist = join(folder, 'cache')
+  const resources = join(folder, 'cache')
   const { miniflare, stop } = openMiniflare({
     modules: true,
     script: (await bundle(WORKER.main)).code,
-    cachePersist,
+    resourcePersistencePath: resources,
     cf: false,
     bindings: {
       ...environment,
@@ -218,7 +218,7 @@ test('A Worker reads, and writes only ciphertext to its cache and the intake', a
   const url = (await miniflare.ready).origin
   expect((await read(url, 7)).includes(valueOf(7))).toBe(true)
   await vi.waitFor(() => {
-    const files = fs.globSync(`${cachePersist}/**/blobs/*`).map((file) => fs.readFileSync(file))
+    const files = fs.globSync(`${resources}/**/blobs/*`).map((file) => fs.readFileSync(file))
     expect(files.map(({ length }) => length)).toContain(MiB + 128)
     expect(files.some((bytes) => bytes.includes('planted'))).toBe(false)
   }, WAIT)

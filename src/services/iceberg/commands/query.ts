@@ -80,7 +80,7 @@ function explained(error: unknown, refusals: ReadonlyMap<string, KafkaError>): u
   if (!(error instanceof Error)) return error
   const [, name] = /Table with name "?(.+?)"? does not exist/.exec(error.message) ?? []
   if (name === undefined) {
-    error.message = error.message.replace(/\s*\nLINE \d+: .*\n *\^\s*$/, '')
+    error.message = error.message.replace(/\s*\nLINE \d+: .*\n *\^+\s*$/, '')
     return error
   }
   const [, namespace, topic] = /^(topics|dead_letters)\.(.+)/.exec(name) ?? []
