@@ -33,6 +33,8 @@ export default defineConfig({
           ...(/search|simulation|unit/.test(name) && REUSED_MEMORY),
           // Deno otherwise asks the internet for its newest version, once a day.
           DENO_NO_UPDATE_CHECK: '1',
+          // Google's SDK otherwise probes the machine's metadata service if it lacks credentials.
+          METADATA_SERVER_DETECTION: 'none',
         },
         setupFiles: ['test/equal-bytes.ts', ...(isShared(name) ? ['test/lazy-code.ts'] : [])],
         testTimeout: 120_000,

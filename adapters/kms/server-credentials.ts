@@ -30,7 +30,7 @@ export function serverCredentials(environment: Environment): KmsCredentials {
       checkGoogleCredentials(environment)
       // The storage client's scopes include cloud-platform, which covers Cloud KMS.
       const { Storage } = await import('@google-cloud/storage')
-      const { authClient } = new Storage().storageTransport
+      const { authClient } = new Storage({ projectId: 'unused' }).storageTransport
       return (await authClient.getAccessToken().catch(noCredentials)) ?? noCredentials()
     },
     azure: async (resource, signal) => {

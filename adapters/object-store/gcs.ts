@@ -29,6 +29,8 @@ type Auth = Storage['storageTransport']['authClient']
 export async function openGcsStore(options: GcsOptions): Promise<ObjectStore> {
   const { bucket, iamEndpoint, isAnonymous = false } = options
   const { apiEndpoint: endpoint, storageTransport } = new Storage({
+    // No request names a project. Without one, the SDK would ask gcloud and the metadata service.
+    projectId: 'unused',
     ...(options.endpoint !== undefined && { apiEndpoint: options.endpoint.replace(/\/$/, '') }),
   })
   const auth = storageTransport.authClient

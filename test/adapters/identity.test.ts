@@ -290,16 +290,19 @@ describe('service accounts of Google', () => {
     const directory = testFolder()
     const keyFile = join(directory, 'key.json')
     fs.writeFileSync(keyFile, JSON.stringify({ type: 'service_account', ...key() }))
-    process.env['GOOGLE_APPLICATION_CREDENTIALS'] = keyFile
+    vi.stubEnv('GOOGLE_APPLICATION_CREDENTIALS', keyFile)
+    vi.stubEnv('GCE_METADATA_IP', new URL(endpoint).host)
     const store = await openGcsStore({ bucket: 'bucket', endpoint })
     try {
       const url = (await store.sign?.('a/b', 60_000)) ?? ''
       expect(isSigned(url)).toBe(true)
       expect(isSigned(url.replace('a/b', 'a/c'))).toBe(false)
       expect(url).toContain('X-Goog-Expires=60&')
+      // The key names no project, and the store does not look for one.
+      expect(asked).toEqual([])
     } finally {
       await store.close()
-      delete process.env['GOOGLE_APPLICATION_CREDENTIALS']
+      vi.unstubAllEnvs()
     }
   })
 
