@@ -27,7 +27,7 @@ test('the Worker counts by cron and by alarm', { timeout: 180_000 }, async () =>
   await write()
   // On a slow machine, one budget may not be enough.
   await eventually(async () => {
-    const crons = [1, 2].map(() => ask('/cdn-cgi/handler/scheduled'))
+    const crons = [1, 2].map(() => ask('/cdn-cgi/local/scheduled'))
     expect(await Promise.all(crons)).toEqual(['ok', 'ok'])
     expect(await ask('/tea')).toBe('2')
   })

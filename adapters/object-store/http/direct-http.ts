@@ -189,7 +189,11 @@ class Connection {
   #nextBuffer(): Uint8Array {
     const reading = this.#reading
     if (reading?.body === null || reading === null) return this.#head.subarray(this.#headFilled)
-    return reading.body.subarray(reading.filled)
+    const rest = reading.body.subarray(reading.filled)
+    if (!(rest.buffer instanceof SharedArrayBuffer)) return rest
+    // Node 26.15 asks whether `buffer` is detached, which throws for shared memory. The read itself
+    // does not use that property.
+    return Object.defineProperty(rest, 'buffer', { value: this.#head.buffer })
   }
 
   /** Handles `count` bytes that the socket wrote into `#nextBuffer()`. */
