@@ -14,15 +14,15 @@ import type { Entry } from './tar.ts'
 export type Arch = 'x64' | 'arm64'
 
 /**
- * The bundled Node. Its version must equal the one in package.json. The lock file lacks the hashes,
- * so take them from `npm view node-linux-ARCH@VERSION dist.integrity`.
+ * The bundled Node. Node 26 needs libatomic, which a minimal Debian lacks, and Terraform's machines
+ * reach no package mirror. The hashes are from `npm view node-linux-ARCH@VERSION dist.integrity`.
  */
 export const NODE = {
-  version: '26.15.1',
+  version: '24.21.0',
   sha512: {
-    x64: '82fwYN3CqtVzekJVN9X42nvUc15qwR7kfgT0+njmxH/edUbwyqicOE+8pZ0CMxFqb1lZRi6kUjpoN7JQ5fkmLQ==',
+    x64: '3nULszZ5X0fciYpG0t6TrdApJzAn8+FlINP6OiMX7V8HrvpATPN936U1LlReOJriLRa4e8yEqQBYCnLyPNAs7Q==',
     arm64:
-      'NK7EaNKQmgpHGI3bk48eZsXdgLUlg5Bj3kFw0xZqdDcNnZqlIZzcmUeR9NmMTIanFSIpVzrcTi9zOzfdFoyxFQ==',
+      'FpJRPEz2OvvTLfjIOlNGFY9JLPMKgl5m+d4oGYBLg24kJ1mmvN1Zl/HPJgF4HDaJ51ISev1l1cRZ/DM+keXW5g==',
   },
 } as const
 

@@ -1,10 +1,8 @@
 // Tests the parts of the release build that need no registry. test/lanes/release runs the whole.
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { licenseTable } from '../../infra/release/bill.ts'
 import { toJavaScript } from '../../infra/release/files.ts'
-import { NODE } from '../../infra/release/packages.ts'
 import { tar, type Entry } from '../../infra/release/tar.ts'
 
 const archive = (entries: readonly Entry[]): Buffer => Buffer.concat([...tar(entries)])
@@ -34,9 +32,4 @@ test('toJavaScript() rewrites only imports and keeps positions', () => {
 test('licenseTable() refuses an unreviewed licence', () => {
   const item = { name: 'a', version: '1', path: '', integrity: '', notices: [] }
   expect(() => licenseTable([{ ...item, license: 'AGPL-3.0-only' }])).toThrow('review it')
-})
-
-test('the release has the Node that the tests run on', () => {
-  const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8')
-  expect(JSON.parse(manifest)).toMatchObject({ devDependencies: { node: NODE.version } })
 })

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds the release, unpacks it and uses it without Node on the PATH. `--all` adds a second build
-# that must have the same bytes, and the arm64 archive. Needs the npm registry, PyPI and the git
-# history. For arm64 it installs Debian's qemu-user and libstdc++6-arm64-cross.
+# that must have the same bytes, the quick tests on its Node, and the arm64 archive. Needs the npm
+# registry, PyPI and the git history.
+# For arm64 it installs Debian's qemu-user and libstdc++6-arm64-cross.
 # shellcheck source=/dev/null disable=SC2154,SC2317
 set -euo pipefail
 CHECK_SECONDS=${CHECK_SECONDS:-300}
@@ -51,6 +52,18 @@ unpack() {
   ln -s ../current/bin/stratalog tools/
   [ -z "$(find new ! -type l \( -perm /022 -o ! -perm -004 \))" ]
   ls new/{LICENSE,infra/systemd/stratalog.service,infra/monitoring/alerts.yaml}
+}
+
+# The manual promises that glibc and libstdc++ are enough.
+check_libraries() {
+  ldd new/node_modules/.bin/node >libraries
+  [ -z "$(grep -vE 'linux-vdso|ld-linux|lib(c|m|dl|pthread|gcc_s|stdc\+\+)\.so' libraries)" ]
+}
+
+# The archive's Node is older than the project's.
+test_on_bundled_node() {
+  local bin=$PWD/new/node_modules/.bin
+  cd "$root" && PATH=$bin:$PATH vitest run --project 'quick-*'
 }
 
 validate_bill() {
@@ -132,6 +145,7 @@ step() {
   check "$1" bash -euo pipefail -c "$2"
 }
 step 'checksums, contents and modes' unpack
+step 'Node needs only the documented libraries' check_libraries
 step 'the bill is valid and lists exactly the packages of the archive' validate_bill
 step 'every module and dependency loads' import_modules
 step 'two cores serve the console, produce, consume and archive' use
@@ -142,6 +156,7 @@ else
 fi
 if [ "${1:-}" = --all ]; then
   step 'a second build has the same bytes' rebuild
+  CHECK_SECONDS=1200 step "the quick tests pass on the archive's Node" test_on_bundled_node
   apt_tool qemu-aarch64 qemu-user
   [ -e /usr/aarch64-linux-gnu/lib/libstdc++.so.6 ] || apt_tool libstdc++6-arm64-cross
   step 'the arm64 archive starts a broker' run_arm64
