@@ -14,6 +14,8 @@ lane_release() (
     git diff HEAD
     git ls-files -oz --exclude-standard | xargs -0r sha256sum
   } | sha256sum | cut -c1-16)
+  # Lanes that start together would build into the same folder.
+  exec 9>"$builds.lock" && flock 9 || exit
   if [ ! -f "$out/SHA256SUMS" ]; then
     npm run --silent release -- --arch "$(node -p process.arch)" --out "$out" >/dev/null || exit
     find "$builds" -mindepth 1 -maxdepth 1 -mmin +60 -exec rm -rf {} +
