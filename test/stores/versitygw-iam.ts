@@ -44,7 +44,7 @@ export async function startVersityIam(policy?: string): Promise<IamServer> {
   const socket = join(directory, 'socket')
   const iam = await startService('iam', '--dir', folder('users'), '--private-ports', socket)
   const s3 = await startService(
-    ...['--iam-standalone-endpoint', socket],
+    ...['--iam-standalone-endpoint', socket, '--iam-cache-disable'],
     ...['posix', '--versioning-dir', folder('versions'), folder('buckets')],
   )
   await asRoot('s3', `${s3.url}/bucket`, { method: 'PUT' })
