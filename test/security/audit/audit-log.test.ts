@@ -145,6 +145,8 @@ test('One chain with every flushed entry survives kills and power cuts', async (
       expect(faultsOf(linesOn(disk)), `seed ${seed}`).toEqual([])
       expect(details).toEqual(expect.arrayContaining(flushed))
       expect(details.filter((detail) => detail === 'new chain')).toHaveLength(1)
+      expect(details).not.toContain('after a clean stop')
+      expect(details.some((detail) => detail.startsWith('after a crash'))).toBe(true)
       torn += details.filter((detail) => detail.includes('torn')).length
     }, seed)
   }
