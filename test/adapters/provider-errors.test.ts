@@ -235,6 +235,16 @@ describe.each([
     answer = { status: code, headers: { 'content-type': 'application/json' }, body }
     await check(await open(), row)
   })
+
+  test("takes a proxy's 308 for a redirect, and not for a success", async () => {
+    answer = { status: 308, headers: { location: '/elsewhere' }, body: 'Moved' }
+    const store = await open()
+    const elsewhere = { kind: 'refused', message: expect.stringContaining('is elsewhere') }
+    await expect(store.delete(['k'])).rejects.toMatchObject(elsewhere)
+    await expect(store.get('k')).rejects.toMatchObject(elsewhere)
+    await expect(store.put('k', new Uint8Array(3))).rejects.toMatchObject(elsewhere)
+    await store.close()
+  })
 })
 
 describe('R2 by its binding', () => {

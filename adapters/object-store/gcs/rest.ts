@@ -37,9 +37,9 @@ export function restApi(
     const authHeaders = token === null ? {} : { authorization: `Bearer ${token}` }
     const headers = { ...request.headers, ...authHeaders }
     const response = await http.send({ ...request, headers }, signal)
-    // 308 asks for the next part of a resumable upload.
-    if ((response.status >= 200 && response.status < 300) || response.status === 308)
-      return response
+    // Only the parts of an upload are sent by PUT. To any other request, 308 is a redirect.
+    const wantsMore = response.status === 308 && request.method === 'PUT'
+    if ((response.status >= 200 && response.status < 300) || wantsMore) return response
     throw responseFailure(response)
   }
   const uploadTo = (
