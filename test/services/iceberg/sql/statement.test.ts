@@ -108,6 +108,14 @@ test('analyse() finds the fields of methods, and those that the selected times m
     expect(expected.get('t')).toEqual(['user'])
   }))
 
+test('analyse() finds the topic of SHOW, as that of DESCRIBE', () =>
+  withEngine(new AbortController().signal, async (engine) => {
+    for (const sql of ['DESCRIBE "a.b"', 'SHOW "a.b"']) {
+      const { tables, fields } = await analyse(engine, sql)
+      expect([[...tables], fields], sql).toEqual([[['a.b', null]], null])
+    }
+  }))
+
 test('united() finds a nested member under another name, and reports a time that it cuts', () =>
   withEngine(new AbortController().signal, async (engine) => {
     const type = { members: new Map([['paid_on', 'DATE']]), aliases: new Map([['day', 'paid_on']]) }

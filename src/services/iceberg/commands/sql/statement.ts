@@ -47,6 +47,8 @@ interface Node {
   readonly lower?: Node
   readonly upper?: Node
   readonly table_name?: string
+  /** DuckDB 2 puts the table of `SHOW name` in the same node. */
+  readonly show_type?: string
   readonly alias?: string
   readonly column_name_alias?: readonly string[]
   readonly using_columns?: readonly string[]
@@ -216,7 +218,9 @@ export async function analyse(engine: Engine, text: string): Promise<Statement> 
   }
   // These functions can name a table in an argument, and read it without any condition.
   const isOpaque = nodes.some((node) => READERS.test(node.function?.function_name ?? ''))
-  const uses = nodes.filter(({ type }) => type === 'BASE_TABLE')
+  const uses = nodes.filter(
+    (node) => node.type === 'BASE_TABLE' || (node.show_type === 'SHOW' && node.table_name),
+  )
   // DuckDB ignores the case of names, so all spellings read one view.
   const folded = new Map<string, Times | null>()
   const expected = new Map<string, string[]>()
