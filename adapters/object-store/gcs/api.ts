@@ -72,13 +72,14 @@ export interface GcsApi {
  * Converts a GCS error response. Only the message text distinguishes a missing bucket from a
  * missing object, and a checksum mismatch from other bad requests.
  */
-export function gcsFailure(
-  response: { readonly status: number; readonly reason: string; readonly message: string },
-  cause?: unknown,
-): ResponseError {
+export function gcsFailure(response: {
+  readonly status: number
+  readonly reason: string
+  readonly message: string
+}): ResponseError {
   const { status, reason, message } = response
   const isBucket = status === 404 && /bucket (\S+ )?(does not exist|not found)/i.test(message)
   const isAltered = status === 400 && /crc32c\b.*match/is.test(message)
   const code = isBucket ? 'NoSuchBucket' : isAltered ? 'ChecksumMismatch' : reason
-  return new ResponseError({ status, code }, cause)
+  return new ResponseError({ status, code })
 }

@@ -100,7 +100,7 @@ export function restApi(
 }
 
 /** Converts an error response to a ResponseError. */
-export function responseFailure(response: HttpResponse): Error {
+function responseFailure(response: HttpResponse): Error {
   const message = responseText(response)
   let reason = ''
   try {

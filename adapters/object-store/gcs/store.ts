@@ -1,5 +1,5 @@
-// The object store driver for Google Cloud Storage. It works over any GcsApi: the SDK on brokers,
-// REST in Workers. An object's token is its generation.
+// The object store driver for Google Cloud Storage, on brokers and in Workers. An object's token is
+// its generation.
 //
 // A small body goes in one request with a CRC-32C that Google verifies. A large body uses a
 // resumable upload. The driver then checks the CRC-32C that Google reports and deletes the object

@@ -1,6 +1,5 @@
 // Implements the Sql port on the runtime's `node:sqlite`. The three runtimes report errors
 // differently, so they are told apart by SQLite's own messages.
-import type { DatabaseSync } from 'node:sqlite'
 import { OperatingError, asError } from '../../base/errors.ts'
 import type { Sql, SqlFiles, SqlValue } from '../../services/tables/ports/sql.ts'
 
@@ -27,7 +26,8 @@ export interface Connection {
 
 /** Opens a file with the runtime's SQLite. */
 export function connectPlain(path: string): Connection {
-  const database = new (loadSqlite())(path)
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite')
+  const database = new DatabaseSync(path)
   return {
     exec: (text) => database.exec(text),
     prepare(text) {
@@ -38,8 +38,6 @@ export function connectPlain(path: string): Connection {
     close: () => database.close(),
   }
 }
-
-const loadSqlite = (): typeof DatabaseSync => process.getBuiltinModule('node:sqlite').DatabaseSync
 
 /** Damage has many faces, such as a missing column, so every unknown failure counts as damage. */
 export function sqlError(caught: unknown): OperatingError {
