@@ -25,16 +25,22 @@ export interface GcsOptions extends GcsLocation, GcsStoreOptions {
 
 type Auth = Storage['storageTransport']['authClient']
 
+/** Runs a credentials operation and classifies a failure. The `kept` statuses pass through. */
+type WithAuth = <T>(task: (auth: Auth) => Promise<T>, kept?: readonly number[]) => Promise<T>
+
+const AUTH_TIMEOUT_MS = 30_000
+
 /** Opens a bucket without sending a request. */
 export async function openGcsStore(options: GcsOptions): Promise<ObjectStore> {
   const { bucket, iamEndpoint, isAnonymous = false } = options
-  const { apiEndpoint: endpoint, storageTransport } = new Storage({
+  const settings = {
     // No request names a project. Without one, the SDK would ask gcloud and the metadata service.
     projectId: 'unused',
     ...(options.endpoint !== undefined && { apiEndpoint: options.endpoint.replace(/\/$/, '') }),
-  })
-  const auth = storageTransport.authClient
-  const http = isAnonymous ? nodeHttp() : authorized(nodeHttp(), auth)
+  }
+  const { apiEndpoint: endpoint } = new Storage(settings)
+  const withAuth = timedAuth(() => new Storage(settings).storageTransport.authClient)
+  const http = isAnonymous ? nodeHttp() : authorized(nodeHttp(), withAuth)
   const deps = { http, token: async () => null, crc32c: await nativeCrc32c() }
   const rest = restApi(deps, { bucket, endpoint })
   const api: GcsApi = {
@@ -42,17 +48,36 @@ export async function openGcsStore(options: GcsOptions): Promise<ObjectStore> {
     keeper: async () => (await import('./keeping/gcs.ts')).gcsKeeper(endpoint, bucket, rest.send),
     ...(!isAnonymous && {
       sign: (key, seconds) =>
-        signUrl(auth, `${endpoint}/${bucket}/${pathOf(key)}`, seconds, iamEndpoint),
+        signUrl(withAuth, `${endpoint}/${bucket}/${pathOf(key)}`, seconds, iamEndpoint),
     }),
   }
   return gcsStore(api, bucket, options)
 }
 
+/**
+ * The SDK's token requests have no timeout, and all later calls wait for the one in flight. So a
+ * client that hangs is replaced.
+ */
+function timedAuth(create: () => Auth): WithAuth {
+  let current = create()
+  return (task, kept) =>
+    new Promise((resolve, reject) => {
+      const auth = current
+      const timer = setTimeout(() => {
+        if (current === auth) current = create()
+        reject(new ResponseError({ status: 503, code: 'NoTokenNow' }))
+      }, AUTH_TIMEOUT_MS)
+      mapAuthErrors(() => task(auth), kept)
+        .finally(() => clearTimeout(timer))
+        .then(resolve, reject)
+    })
+}
+
 /** Adds the SDK's headers, which name the quota project besides the token. */
-const authorized = (http: Http, auth: Auth): Http => ({
+const authorized = (http: Http, withAuth: WithAuth): Http => ({
   send: async (request, signal) => {
     const headers = { ...request.headers }
-    const added = await mapAuthErrors(() => auth.getRequestHeaders(request.url))
+    const added = await withAuth((auth) => auth.getRequestHeaders(request.url))
     added.forEach((value, name) => (headers[name] = value))
     return http.send({ ...request, headers }, signal)
   },
@@ -61,20 +86,20 @@ const authorized = (http: Http, auth: Auth): Http => ({
 
 /** The SDK's own URL signer would hide the status with which signBlob has failed. */
 async function signUrl(
-  auth: Auth,
+  withAuth: WithAuth,
   url: string,
   seconds: number,
   iamEndpoint: string | undefined,
 ): Promise<string> {
-  const { client_email: account } = await mapAuthErrors(() => auth.getCredentials())
+  const { client_email: account } = await withAuth((auth) => auth.getCredentials())
   if (account === undefined) throw new ResponseError({ status: 401, code: 'CannotAuthenticate' })
   const accounts = iamEndpoint?.replace(/\/?$/, '/v1/projects/-/serviceAccounts/')
   const sign = async (text: string): Promise<Uint8Array> =>
-    unbase64(await mapAuthErrors(() => auth.sign(text, accounts), [403]))
-  return signedUrl({ account, sign }, url, signedSeconds(await auth.getClient(), seconds))
+    unbase64(await withAuth((auth) => auth.sign(text, accounts), [403]))
+  const client = await withAuth((auth) => auth.getClient())
+  return signedUrl({ account, sign }, url, signedSeconds(client, seconds))
 }
 
-/** Runs a credentials operation and classifies a failure. The `kept` statuses pass through. */
 async function mapAuthErrors<T>(task: () => Promise<T>, kept: readonly number[] = []): Promise<T> {
   try {
     return await task()

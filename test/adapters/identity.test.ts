@@ -326,6 +326,37 @@ describe('service accounts of Google', () => {
     }
   })
 
+  it('openGcsStore() gives up a token request that hangs, and asks again', async () => {
+    const file = join(testFolder(), 'federation.json')
+    const federation = {
+      type: 'external_account',
+      audience: 'tests',
+      subject_token_type: 'urn:ietf:params:oauth:token-type:jwt',
+      token_url: `${endpoint}/token`,
+      credential_source: { file },
+    }
+    fs.writeFileSync(file, JSON.stringify(federation))
+    vi.stubEnv('GOOGLE_APPLICATION_CREDENTIALS', file)
+    vi.stubEnv('GCE_METADATA_IP', new URL(endpoint).host)
+    const store = await openGcsStore({ bucket: 'bucket', endpoint })
+    const [healthy, arrived] = [answer, Promise.withResolvers<null>()]
+    answer = () => (arrived.resolve(null), null)
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    try {
+      const hung = kindOf(store.get('k', { signal: AbortSignal.timeout(10_000) }))
+      await arrived.promise
+      answer = healthy
+      await vi.advanceTimersByTimeAsync(30_000)
+      expect(await hung).toBe('retry')
+      await store.get('k')
+      expect(asked.at(-1)?.headers['authorization']).toBe('Bearer token')
+      await store.close()
+    } finally {
+      vi.useRealTimers()
+      vi.unstubAllEnvs()
+    }
+  })
+
   it.each([
     ['https://storage.europe-west3.rep.googleapis.com', true],
     ['https://storage.googleapis.com.example.test', false],
