@@ -206,6 +206,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return must(this.segments.at(-1), 'A partition log has an active segment')
   }
 
+  /** The last segment before the first unsealed one. A seal ends after its roll, or much later. */
+  get newestSealed(): Segment | undefined {
+    return this.segments[this.segments.findIndex(({ sealed }) => sealed === null) - 1]
+  }
+
   /** Total size of the batches in all local segments. */
   get sizeBytes(): number {
     let total = 0

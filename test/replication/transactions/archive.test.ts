@@ -8,7 +8,9 @@ import { stableEnd } from '../../../src/tier/read/aborted.ts'
 import { ManifestRecovery } from '../../../src/tier/repair/recover.ts'
 import { LostRecords } from '../../../src/tier/repair/skip.ts'
 import { simCrypto } from '../../sim/crypto.ts'
-import { TOOLS } from '../../simulator/records.ts'
+import { succeeded } from '../../simulator/client.ts'
+import { alter } from '../../simulator/directed/support.ts'
+import { TOOLS, encodeBatch } from '../../simulator/records.ts'
 import { restoreTo } from '../../simulator/restored.ts'
 import { scenario, type ScenarioOptions } from '../scenario.ts'
 import { elect, logOf, restart } from '../segment-damage.ts'
@@ -147,3 +149,52 @@ for (const command of ['skip', 'recover']) {
     }),
   )
 }
+
+test.each([1, 2])(
+  'Broker %i keeps its producers if it restarts before its newest segment is sealed',
+  (id) =>
+    scenario(
+      {
+        settings: SETTINGS,
+        configs: { ...TIERED, 'local.retention.bytes': '1000000' },
+        replicas: [1, 2],
+      },
+      async (it, cluster) => {
+        const model = new Model(it)
+        const machine = cluster.machine(id)
+        const send = async (): Promise<number> => {
+          const sequenced = { producerId: 7, producerEpoch: 0, baseSequence: 0 }
+          const batch = encodeBatch(
+            [{ key: 'k', value: 'once' }],
+            cluster.clock.wallMs(),
+            sequenced,
+          )
+          await model.leader()
+          return succeeded(await cluster.client.produceTo(it.metadata.leader, it.topic, batch))
+            .baseOffset
+        }
+        expect(await send()).toBe(0)
+        await model.fill(3)
+        await archived(model, 10)
+        // The journal no longer has the batch.
+        await restart(it, [1, 2], () => undefined)
+        await model.leader()
+        if (it.metadata.leader !== 1) await elect(it)
+        await cluster.until(() => it.replica(1)?.leader?.isOpen === true)
+        // The stop has left the producers in the sidecar of the active segment.
+        await model.fill(1)
+        const { active } = logOf(it, id)
+        const free = machine.disk.faults.fill(active.path)
+        while (logOf(it, 1).active.base === active.base) await model.write(-1)
+        await alter(cluster, it.topic.name, { 'local.retention.bytes': '1' })
+        await cluster.sleep(5000)
+        expect(logOf(it, id).localStart).toBeGreaterThan(0)
+        machine.kill()
+        free()
+        await machine.start()
+        await it.caughtUp(id)
+        await it.moveTo([id])
+        expect(await send()).toBe(0)
+      },
+    )(),
+)
