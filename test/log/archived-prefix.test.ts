@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import type { SimDisk } from '../sim/disk.ts'
+import { makeBatch } from './batches.ts'
 import { LogFixture, TINY } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
@@ -91,6 +92,23 @@ describe('a log with an archived prefix', () => {
     expect([...seen].sort((a, b) => a - b)).toEqual([0, 28])
     expect(Math.max(...leftovers)).toBeGreaterThan(0)
     bed.clock.kill()
+  })
+
+  it('keeps the transactions at its local start if a drop finds the disk full', async () => {
+    const bed = await LogFixture.fresh()
+    const log = bed.at(0)
+    bed.startEpoch(0)
+    const open = { attributes: 0x10, producerId: 1, producerEpoch: 0, sequence: 0 }
+    for (const shape of [open, {}, {}]) {
+      log.append(makeBatch({ base: 0, ...shape }), bed.clock.wallMs())
+      log.roll()
+    }
+    await bed.run(log.persist())
+    await bed.run(log.dropArchivedBelow(offset(1)))
+    bed.disk.faults.fill(`${log.active.bytes.directory}/log-start`)
+    await expect(bed.run(log.dropArchivedBelow(offset(2)))).rejects.toMatchObject({ kind: 'full' })
+    await bed.run(log.truncate(offset(1), log.epoch))
+    expect(log.state.producers.openTransaction(1)?.transactionStart).toBe(0)
   })
 
   it('loses the prefix when records are deleted above the local start', async () => {

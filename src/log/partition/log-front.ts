@@ -72,8 +72,13 @@ export class LogFront {
       const isArchived = starts.log < kept.base
       const stored = isArchived && maySpan(log, kept.base) ? await readSpanning(log, kept.base) : []
       const producers = isArchived ? transactionSeedAt(log, kept.base, stored) : null
+      const { seed } = ledger.get(identity)
       if (producers !== null) ledger.update(identity, { seed: { base: kept.base, producers } })
-      await this.bounds.save(starts)
+      await this.bounds.save(starts).catch((error: unknown) => {
+        // The first segment stays, and needs its own seed.
+        if (producers !== null) ledger.update(identity, { seed })
+        throw error
+      })
       // If the log was closed meanwhile, the next open deletes the segments.
       if (log.closed) return
       this.#raise(starts)
