@@ -1,8 +1,11 @@
 // Tests deletions on a disk whose last byte another program has taken.
 import { zstdCompressSync } from 'node:zlib'
 import { expect, it, vi } from 'vitest'
+import { must } from '../../src/base/assert.ts'
+import { asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
+import { doubt } from '../../src/log/recovery/doubt-file.ts'
 import { BALLAST, FreeSpace } from '../../src/log/store/free-space.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
@@ -86,6 +89,20 @@ it('a reset deletes its segments', async () => {
   await harness.scheduler.advance(5_000)
   expect(log.segments.map(({ base }) => base)).toEqual([99])
   await reset
+})
+
+it('a reset ends the wait of a doubt, and the store goes on', async () => {
+  const harness = await filled()
+  const log = harness.at(0)
+  harness.disk.faults.fill('topics/')
+  const waiting = doubt(harness.store, must(log.segments[0], 'It exists'), log).catch(asError)
+  await harness.scheduler.advance(500)
+  await harness.run(
+    log.reset({ logStart: offset(0), base: offset(0), lineage: [], producers: null }),
+  )
+  const error = await harness.run(waiting)
+  expect(harness.failures).toEqual([])
+  expect(error).toMatchObject({ kind: 'closed' })
 })
 
 it('a second deletion waits until the first has freed the ballast', async () => {

@@ -1,6 +1,7 @@
 // An empty file next to a segment whose producers could not be read. Later sidecars and trailers
 // lack its open transactions until a repair. A start reads only the newest snapshot of the
 // producers, so without this file it would miss the damage and serve aborted records.
+import { OperatingError } from '../../base/errors.ts'
 import { replaceFile } from '../../flow/whole-file.ts'
 import type { Segment } from '../segment/segment.ts'
 import { ignoreTransient } from '../store/free-space.ts'
@@ -22,7 +23,12 @@ export async function doubt(
   segment.doubtFrom = 0
   const path = doubtPath(segment.path)
   const save = (): Promise<void> =>
-    replaceFile(host.disk, path, new Uint8Array(0), { durable: true })
+    replaceFile(host.disk, path, new Uint8Array(0), { durable: true }).catch((error: unknown) => {
+      // A reset removes the directory while a repair waits here.
+      throw segment.removed
+        ? new OperatingError('closed', `Cannot write ${path}: its segment is gone`)
+        : error
+    })
   await save().catch((error: unknown) => {
     // A topic's deletion can remove the directory under a repair, which must not fail the store.
     ignoreTransient(error)
