@@ -153,3 +153,18 @@ it('a journal retries a failed preallocation once space is available', async () 
   }
   expect(must(harness.models[0], 'model').acked).toBe(100)
 })
+
+it('a ledger whose rewrites have found room for one copy is not reported as damaged', async () => {
+  const harness = await LogFixture.fresh()
+  const { disk, scheduler, store } = harness
+  const free = disk.faults.fill('journal/ledger.new')
+  for (let failures = 0; failures < 3;) {
+    store.ledger.update(partition(0), {})
+    await harness.run(store.ledger.save()).catch(() => failures++)
+  }
+  harness.clock.kill()
+  disk.kill()
+  free()
+  const { telemetry } = await LogFixture.open({ scheduler, disk }, harness.models)
+  expect(telemetry.lines.filter(({ level }) => level !== 'info')).toEqual([])
+})

@@ -237,12 +237,13 @@ export class Ledger {
   }
 
   async #rewrite(entries: readonly LedgerEntry[]): Promise<void> {
-    const block = encodeLedgerBlock(this.#crypto, entries, ++this.#sequence)
+    const block = encodeLedgerBlock(this.#crypto, entries, this.#sequence + 1)
     // After a failure the path may name either file, so appending would be unsafe.
     this.#fileBytes = 0
     await inRestoredDirectory(this.#disk, JOURNAL_DIRECTORY, () =>
       onBothCopies((path) => replaceFile(this.#disk, path, block, { durable: true })),
     )
+    this.#sequence++
     this.#fileBytes = block.length
     this.#fileEntries = entries.length
   }
