@@ -201,6 +201,8 @@ export class EpochMonitor {
     const { stage, chosen, isLossy } = this.lead
     if (stage !== 'copying' || core.log.end > this.#copiedTo) this.#copiedMs = elapsedMs
     this.#copiedTo = core.log.end
+    if (core.state.isBusy && !isLossy && elapsedMs >= PATIENCE_MS && host.isUnfit())
+      this.#leaveToFitMember()
     // An operator's consent to a loss applies to this epoch only.
     if (stage !== 'copying' || chosen === null || isLossy || elapsedMs < COPY_MS) return
     const isSlow = chosen.end - core.log.end > COPY_OFFSETS_MAX || host.isUnfit()
@@ -220,6 +222,15 @@ export class EpochMonitor {
       if (id === source || promise === undefined || !live.includes(id)) return false
       return host.channels.to(id)?.isPeerUnfit === false && comparePositions(promise, core.log) > 0
     })
+    if (leader !== undefined) this.#request({ copyset, leader })
+  }
+
+  /** A truncation or a new log start may wait for disk space forever, and so would the epoch. */
+  #leaveToFitMember(): void {
+    const { placement, host } = this.#replica
+    const { copyset } = placement
+    const isFit = (id: number): boolean => host.channels.to(id)?.isPeerUnfit === false
+    const leader = copyset.find((id) => isFit(id) && this.#canLead(id))
     if (leader !== undefined) this.#request({ copyset, leader })
   }
 

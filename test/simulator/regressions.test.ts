@@ -1,6 +1,6 @@
 // Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
 // bug is reduced to the steps that cause it.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset as at } from '../../src/base/units.ts'
@@ -9,6 +9,7 @@ import { Api } from '../broker/requests.ts'
 import { scenario } from '../replication/scenario.ts'
 import type { Scenario } from '../replication/scenario.ts'
 import { succeeded } from './client.ts'
+import { encodeBatch } from './records.ts'
 
 const UNFLUSHED = { 'ack.after': 'memory', 'flush.ms': '600000' }
 const TIERED = { 'remote.storage.enable': 'true', 'tier.upload.max.lag.ms': '1000' }
@@ -243,6 +244,34 @@ test(
       expect(await reading).toMatchObject({ code: ErrorCode.KAFKA_STORAGE_ERROR })
       expect(isStored()).toBe(false)
       expect(cluster.logged('cannot read')).toEqual([])
+    },
+  ),
+)
+
+test(
+  'A new leader whose truncation waits for disk space lets another member lead',
+  scenario(
+    { brokers: 5, replicas: [4, 5, 1], settings: { 'disk.reserve.bytes': '1000' } },
+    async (it, cluster) => {
+      await it.produce('a')
+      const { disk } = cluster.machine(4)
+      cluster.isolate([4])
+      const leader = must(it.replica(4)?.leader, 'It leads')
+      leader.appendOwn(encodeBatch([{ key: 'k', value: 'void' }], cluster.clock.wallMs()))
+      await cluster.until(() => it.replica(5)?.view.isOpen === true)
+      await it.produce('b')
+      // The metadata log still has room.
+      disk.faults.fill('journal/ledger')
+      vi.spyOn(disk, 'freeBytes').mockResolvedValue(0)
+      cluster.heal()
+      await cluster.until(() => it.replica(4)?.log.isTruncating === true)
+      await cluster.sleep(3000)
+      cluster.machine(5).kill()
+      await cluster.until(() => it.replica(4)?.leader !== undefined)
+      await cluster.machine(5).start()
+      await cluster.until(() => [1, 5].some((id) => it.replica(id)?.view.isOpen), 20_000)
+      await it.produce('c')
+      expect(await it.values()).toEqual(['a', 'b', 'c'])
     },
   ),
 )
