@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import { makeBatch } from './batches.ts'
+import { makeBatch, makeMarker } from './batches.ts'
 import { LogFixture, TINY } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
@@ -38,6 +38,36 @@ const segmentFiles = async (bed: SimFixture): Promise<string[]> => {
   const { topicId } = bed.at(0).identity
   const names = await bed.run(bed.disk.list(`topics/${topicId}/0`))
   return names.filter((name) => name.endsWith('.seg'))
+}
+
+/** A transaction begins in the archive. A drop has saved the next seed, but not the next start. */
+async function afterFailedDrop(isCommitted: boolean): Promise<SimFixture> {
+  const bed = await LogFixture.fresh()
+  const log = bed.at(0)
+  bed.startEpoch(0)
+  const producer = { base: 0, producerId: 1, producerEpoch: 0 }
+  const first = makeBatch({ ...producer, attributes: 0x10, sequence: 0 })
+  const last = isCommitted
+    ? makeMarker({ ...producer, commit: true, coordinatorEpoch: 0 })
+    : makeBatch({ base: 0 })
+  for (const batch of [first, makeBatch({ base: 0 }), last]) {
+    log.append(batch, bed.clock.wallMs())
+    log.roll()
+  }
+  await bed.run(log.persist())
+  // Memory forgets a transaction once it is stable.
+  expect(log.state.producers.firstUnstable(log.nextOffset)).toBe(isCommitted ? null : 0)
+  await bed.run(log.dropArchivedBelow(offset(1)))
+  const free = bed.disk.faults.fill(`${log.active.bytes.directory}/log-start`)
+  await expect(bed.run(log.dropArchivedBelow(offset(2)))).rejects.toMatchObject({ kind: 'full' })
+  free()
+  return bed
+}
+
+async function transactionStartAfterRewind(bed: SimFixture): Promise<number | undefined> {
+  const log = bed.at(0)
+  await bed.run(log.truncate(offset(1), log.epoch))
+  return log.state.producers.openTransaction(1)?.transactionStart
 }
 
 describe('a log with an archived prefix', () => {
@@ -94,21 +124,16 @@ describe('a log with an archived prefix', () => {
     bed.clock.kill()
   })
 
-  it('keeps the transactions at its local start if a drop finds the disk full', async () => {
-    const bed = await LogFixture.fresh()
-    const log = bed.at(0)
-    bed.startEpoch(0)
-    const open = { attributes: 0x10, producerId: 1, producerEpoch: 0, sequence: 0 }
-    for (const shape of [open, {}, {}]) {
-      log.append(makeBatch({ base: 0, ...shape }), bed.clock.wallMs())
-      log.roll()
-    }
-    await bed.run(log.persist())
-    await bed.run(log.dropArchivedBelow(offset(1)))
-    bed.disk.faults.fill(`${log.active.bytes.directory}/log-start`)
-    await expect(bed.run(log.dropArchivedBelow(offset(2)))).rejects.toMatchObject({ kind: 'full' })
-    await bed.run(log.truncate(offset(1), log.epoch))
-    expect(log.state.producers.openTransaction(1)?.transactionStart).toBe(0)
+  it('keeps a committed transaction at its local start if a drop finds the disk full', async () => {
+    const bed = await afterFailedDrop(true)
+    expect(await transactionStartAfterRewind(bed)).toBe(0)
+  })
+
+  it('keeps an open transaction at its local start if it dies during a drop', async () => {
+    const dead = await afterFailedDrop(false)
+    const bed = await reopened(dead, dead.disk, false)
+    expect(bed.store.ledger.get(bed.at(0).identity).seed?.base).toBe(2)
+    expect(await transactionStartAfterRewind(bed)).toBe(0)
   })
 
   it('loses the prefix when records are deleted above the local start', async () => {

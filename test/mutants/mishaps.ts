@@ -5,6 +5,7 @@ import { testedIn, type TestedMutant } from './archive.ts'
 const restore = testedIn('services/restore/mishaps')
 const links = (file: string): ReturnType<typeof testedIn> =>
   testedIn(`services/links/rules/${file}`)
+const prefix = testedIn('log/archived-prefix')
 const ADOPTION = 'broker/history/adoption'
 const RESTORE = 'services/restore/broker'
 const STEWARD = 'services/links/broker/steward'
@@ -152,6 +153,28 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'log/recovery/doubt-file',
     'host.retry(() => host.makingRoom(save), log)',
     'undefined',
+  ),
+  'failed-eviction-loses-seed': prefix(
+    'keeps a committed transaction',
+    'log/partition/log-front',
+    'ledger.update(identity, { seed })',
+    ';',
+  ),
+  'crashed-eviction-loses-seed': prefix(
+    'keeps an open transaction',
+    'log/truncation/truncation',
+    'seed.base > base',
+  ),
+  'eviction-takes-rolled-for-sealed': testedIn('replication/transactions/archive')(
+    'Broker %i keeps its producers',
+    'log/partition/partition-log',
+    'this.segments.findIndex(({ sealed }) => sealed === null) - 1',
+    'this.segments.length - 2',
+  ),
+  'full-leader-keeps-its-election': testedIn('simulator/regressions')(
+    'A new leader whose truncation waits',
+    'replication/epoch-monitor',
+    'core.state.isBusy && !isLossy',
   ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',

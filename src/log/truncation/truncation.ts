@@ -159,7 +159,10 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
     })
   }
   const { base } = must(segments[0], 'A log has a segment')
-  return seededProducers(state, host.ledger.get(log.identity).seed, base)
+  const { seed } = host.ledger.get(log.identity)
+  // A crash can end an eviction after it has replaced this segment's seed.
+  const isReplaced = seed !== null && seed.base > base
+  return seededProducers(state, isReplaced ? { base, producers: seedAt(log, base) } : seed, base)
 }
 
 /**
