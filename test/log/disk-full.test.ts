@@ -168,3 +168,18 @@ it('a ledger whose rewrites have found room for one copy is not reported as dama
   const { telemetry } = await LogFixture.open({ scheduler, disk }, harness.models)
   expect(telemetry.lines.filter(({ level }) => level !== 'info')).toEqual([])
 })
+
+it('a log that leaves memory mode on a full disk joins the journal later', async () => {
+  const harness = await LogFixture.fresh({ settings: [{ ackAfter: 'memory' }] })
+  const model = must(harness.models[0], 'model')
+  const makeRoom = harness.disk.faults.fill('topics/')
+  harness.append(0)
+  harness.at(0).configure((model.settings = settings()))
+  await harness.settle()
+  makeRoom()
+  await harness.scheduler.advance(5_000)
+  harness.append(0)
+  await harness.settle()
+  expect(model.acked).toBe(2)
+  for (const image of harness.disk.crashImages(2)) await recovered(harness, image)
+})

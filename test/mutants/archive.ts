@@ -175,4 +175,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.log.closed && error instanceof OperatingError',
     'this.log.closed',
   ),
+  'full-disk-keeps-memory-mode': testedIn('log/disk-full')(
+    'a log that leaves memory mode',
+    'log/partition/partition-log',
+    'this.host.retry(() => this.persist(), this)',
+    'this.persist()',
+  ),
 }

@@ -243,7 +243,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   async #joinJournal(): Promise<void> {
     while (this.#pendingSettings !== null && !this.#closed) {
       if (this.isTruncating) await this.#changing
-      await this.persist()
+      await this.host.retry(() => this.persist(), this)
       const { bytes } = this.active
       const from = bytes.synced
       const othersSealed = this.segments.every(
