@@ -11,6 +11,8 @@ export interface ReplaceOptions {
   readonly durable: boolean
   /** Suffix of the temporary file. The default is `.new`. */
   readonly suffix?: string
+  /** Runs the directory's sync, and may repeat it. The new file is in place even if that fails. */
+  readonly finish?: ((sync: () => Promise<void>) => Promise<void>) | undefined
 }
 
 /** Replaces the file at `path` with `bytes`. Calls for the same path must not overlap. */
@@ -18,7 +20,7 @@ export async function replaceFile(
   disk: Disk,
   path: string,
   bytes: Uint8Array,
-  { durable, suffix = '.new' }: ReplaceOptions,
+  { durable, suffix = '.new', finish = (sync) => sync() }: ReplaceOptions,
 ): Promise<void> {
   const temporary = path + suffix
   await disk.remove(temporary)
@@ -30,7 +32,7 @@ export async function replaceFile(
     await file.close()
   }
   await disk.rename(temporary, path)
-  if (durable) await disk.syncDirectory(parentDirectory(path))
+  if (durable) await finish(() => disk.syncDirectory(parentDirectory(path)))
 }
 
 /** Reads the whole file. Throws `absent` if it does not exist. */

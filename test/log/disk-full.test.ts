@@ -1,8 +1,10 @@
 // Tests the journal on a full disk. The stalled turn is neither acknowledged nor lost, and it
 // completes automatically once space is available.
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
+import { OperatingError, asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
+import { offset } from '../../src/base/units.ts'
 import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { LogFixture, Model, TINY, partition, settings } from './fixture.ts'
@@ -182,4 +184,33 @@ it('a log that leaves memory mode on a full disk joins the journal later', async
   await harness.settle()
   expect(model.acked).toBe(2)
   for (const image of harness.disk.crashImages(2)) await recovered(harness, image)
+})
+
+it.each(['twin', 'sync'])('a log start whose %s fails hides no later records', async (step) => {
+  const harness = await LogFixture.fresh()
+  const { disk } = harness
+  const [log, model] = [harness.at(0), must(harness.models[0], 'model')]
+  for (let i = 0; i < 8; i++) harness.append(0)
+  await harness.run(log.persist())
+  const shortage = new OperatingError('retry', 'EMFILE')
+  const open = disk.open.bind(disk)
+  if (step === 'sync') vi.spyOn(disk, 'syncDirectory').mockRejectedValueOnce(shortage)
+  else {
+    vi.spyOn(disk, 'open').mockImplementation((path, options) =>
+      path.endsWith('log-start.copy.new') ? Promise.reject(shortage) : open(path, options),
+    )
+  }
+  await harness.run(log.advanceLogStart(offset(6)).catch(asError))
+  vi.restoreAllMocks()
+  await harness.run(log.truncate(offset(2), log.epoch))
+  model.cutTo(2)
+  harness.append(0)
+  await harness.settle()
+  expect(model.acked).toBe(3)
+  for (const image of disk.crashImages(4)) {
+    const models = [model.copy()]
+    const again = await LogFixture.open({ scheduler: harness.scheduler, disk: image }, models)
+    expect(again.at(0).logStart).toBeLessThanOrEqual(2)
+    await again.verify(0)
+  }
 })

@@ -181,4 +181,16 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.host.retry(() => this.persist(), this)',
     'this.persist()',
   ),
+  'twin-fails-saved-log-start': testedIn('log/disk-full')(
+    'a log start whose',
+    'log/partition/log-start',
+    '.catch(ignoreTransient)',
+    ';',
+  ),
+  'sync-fails-renamed-log-start': testedIn('log/disk-full')(
+    'a log start whose',
+    'log/store/log-store',
+    'log === undefined || !isTransient(error)',
+    'true',
+  ),
 }

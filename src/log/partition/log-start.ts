@@ -10,8 +10,9 @@ import { offset } from '../../base/units.ts'
 import { Reader } from '../../base/reader.ts'
 import { Writer } from '../../base/writer.ts'
 import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
-import { replaceFile } from '../../flow/whole-file.ts'
+import { replaceFile, type ReplaceOptions } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
+import { ignoreTransient } from '../store/free-space.ts'
 
 const MAGIC = 0x534c5331 // "SLS1": log start equals local start
 const MAGIC_ARCHIVED = 0x534c5332 // "SLS2"
@@ -35,6 +36,7 @@ export async function saveLogStart(
   disk: Disk,
   directory: string,
   starts: LogStarts,
+  finish?: ReplaceOptions['finish'],
 ): Promise<void> {
   const archived = starts.local > starts.log
   const to = new Writer(SIZE_ARCHIVED)
@@ -43,11 +45,9 @@ export async function saveLogStart(
   if (archived) to.int64(starts.local)
   to.uint32(crc32c(to.bytes()))
   const path = logStartPath(directory)
-  await replaceFile(disk, path, to.bytes(), { durable: true })
-  // Deletion must proceed on a full disk.
-  await replaceFile(disk, twinOf(path), to.bytes(), { durable: true }).catch((error: unknown) => {
-    if (!(error instanceof OperatingError) || error.kind !== 'full') throw error
-  })
+  await replaceFile(disk, path, to.bytes(), { durable: true, finish })
+  // The first copy already counts.
+  await replaceFile(disk, twinOf(path), to.bytes(), { durable: true }).catch(ignoreTransient)
 }
 
 /** Reads the start offsets, which are 0 without a file. Throws `corrupt` if no copy is valid. */

@@ -183,6 +183,6 @@ export interface LogHost extends SegmentHost {
   ): Promise<void>
   /** Runs a write that lets segments be deleted. On a full disk the ballast makes room for it. */
   makingRoom(write: () => Promise<void>): Promise<void>
-  /** Durably records a partition's start offsets. */
+  /** Durably records a partition's start offsets. A transient error means that nothing changed. */
   saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void>
 }

@@ -484,7 +484,16 @@ export class LogStore implements LogHost {
 
   async saveLogStart(identity: PartitionIdentity, starts: LogStarts): Promise<void> {
     const directory = partitionDirectory(identity)
-    await this.directories.within(directory, () => saveLogStart(this.disk, directory, starts))
+    const finish = (sync: () => Promise<void>): Promise<void> =>
+      sync().catch((error: unknown) => {
+        const log = this.get(identity)
+        // A restart would find these offsets, so an open log must not go on with the old ones.
+        if (log === undefined || !isTransient(error)) throw error
+        return this.retry(() => this.makingRoom(sync), log)
+      })
+    await this.directories.within(directory, () =>
+      saveLogStart(this.disk, directory, starts, finish),
+    )
   }
 
   onWriteFailure(segment: SegmentBytes, error: unknown): void {
