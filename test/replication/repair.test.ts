@@ -340,3 +340,18 @@ test(
     expect(await cluster.client.produce(it.topic, batch)).toBe(0)
   }),
 )
+
+test(
+  'A repair waits for the seal of the segment before, which a full disk has delayed',
+  scenario({ settings }, async (it, cluster) => {
+    await fill(it, 5)
+    const log = logOf(it, 2)
+    const free = cluster.machine(2).disk.faults.fill(log.active.path)
+    await fill(it, 25, 5)
+    expect(log.segments.map(({ sealed }) => sealed !== null)).toEqual([false, true, false])
+    log.reportDamage(must(log.segments[1], 'It exists'), 'read', 'A bit has flipped')
+    await cluster.sleep(3000)
+    free()
+    expect(await healed(it, 2)).toEqual(range(25))
+  }),
+)

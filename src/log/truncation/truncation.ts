@@ -150,6 +150,8 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
   const { host, state, segments } = log
   const previous = segments[index - 1]
   if (previous !== undefined) {
+    // A full disk can delay its seal beyond that of the next segment.
+    if (previous.sealed === null) await previous.seal()
     const sealed = must(previous.sealed, 'The previous segment is sealed')
     const { limits } = state.producers
     return log.reading(previous, 'read', sealed.producers(limits)).catch(async (error: unknown) => {
