@@ -151,6 +151,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'full-disk-forgets-doubt': testedIn('replication/transactions/stable-offset')(
     'A doubt that finds',
     'log/recovery/doubt-file',
+    '? host.makingRoom(save)',
+    '? undefined',
+  ),
+  'full-disk-forgets-doubt-of-repair': testedIn('log/ballast')(
+    'a reset ends the wait of a doubt',
+    'log/recovery/doubt-file',
     'host.retry(() => host.makingRoom(save), log)',
     'undefined',
   ),

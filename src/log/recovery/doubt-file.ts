@@ -14,7 +14,10 @@ export const doubtPath = (segmentPath: string): string => `${segmentPath.slice(0
 export const isOrphanedDoubt = (name: string, names: readonly string[]): boolean =>
   name.endsWith('.doubt') && !names.includes(name.replace(/doubt$/, 'seg'))
 
-/** Puts the transactions up to the segment's end in doubt. Waits for space until `log` closes. */
+/**
+ * Puts the transactions up to the segment's end in doubt. Waits for space until `log` closes. An
+ * open has no log and fails instead, because the deletions that free space would wait for it.
+ */
 export async function doubt(
   host: LogHost,
   segment: Segment,
@@ -32,6 +35,6 @@ export async function doubt(
   await save().catch((error: unknown) => {
     // A topic's deletion can remove the directory under a repair, which must not fail the store.
     ignoreTransient(error)
-    return host.retry(() => host.makingRoom(save), log)
+    return log === undefined ? host.makingRoom(save) : host.retry(() => host.makingRoom(save), log)
   })
 }

@@ -1,8 +1,9 @@
 // Tests the last stable offset through failovers, deletions, losses and damage.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offset } from '../../../src/base/units.ts'
+import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import { SectionKind, sectionOf } from '../../../src/log/segment/segment-format.ts'
 import { isControl } from '../../../src/record/header.ts'
 import { Api, fetchBody } from '../../broker/requests.ts'
@@ -234,5 +235,23 @@ test(
     await machine.start()
     await model.leader()
     expect((await model.fetch(1, 0, 1)).errorCode).toBe(ErrorCode.KAFKA_STORAGE_ERROR)
+  }),
+)
+
+test(
+  'An open without room for a doubt holds up neither retention nor the deletion of its topic',
+  plain({ brokers: 1, replicas: [1] }, async (model) => {
+    const { cluster, topic } = model.it
+    const machine = cluster.machine(1)
+    await damageProducers(model)
+    for (let i = 0; i < 10_000; i++) machine.disk.faults.failNth('open', 1, 'ENOSPC', '.doubt')
+    const start = vi.spyOn(RetentionSweeper.prototype, 'start')
+    await machine.start()
+    await cluster.sleep(5000)
+    expect(start).toHaveBeenCalled()
+    start.mockRestore()
+    await machine.broker.member.controller.deleteTopics([{ name: topic.name, topicId: null }])
+    await cluster.sleep(5000)
+    expect(machine.files.list(topic.topicId)).toEqual([])
   }),
 )
