@@ -5,22 +5,23 @@ import { must } from '../../src/base/assert.ts'
 import { asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
+import { LEDGER_PATH } from '../../src/log/ledger/ledger.ts'
 import { doubt } from '../../src/log/recovery/doubt-file.ts'
 import { BALLAST, FreeSpace } from '../../src/log/store/free-space.ts'
 import { Scheduler, SimClock } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
-import { LogFixture, TINY } from './fixture.ts'
+import { LogFixture, TINY, partition } from './fixture.ts'
 
 type SimFixture = LogFixture & { readonly disk: SimDisk }
 
-/** Returns a store with 8 durable records in several segments. */
-async function filled(): Promise<SimFixture> {
+/** Returns a store with durable records, by default 8 in several segments. */
+async function filled(segmentBytes = 20_000, count = 8): Promise<SimFixture> {
   const harness = await LogFixture.fresh({
-    settings: [{ ackAfter: 'write', segmentBytes: 20_000 }],
+    settings: [{ ackAfter: 'write', segmentBytes }],
     options: { diskReserveBytes: 16 << 20 },
   })
   harness.startEpoch(0)
-  for (let i = 0; i < 8; i++) {
+  for (let i = 0; i < count; i++) {
     harness.append(0, { size: 9_000 })
     await harness.scheduler.advance(50)
   }
@@ -118,4 +119,45 @@ it('a second deletion waits until the first has freed the ballast', async () => 
   expect(dropped).toBe(0)
   freed.resolve()
   await Promise.all(drops)
+})
+
+it('a deletion is repeated if most of the ballast has become free', async () => {
+  const harness = await filled()
+  harness.disk.leaveFree(1_500_000)
+  const retry = vi.fn<() => void>()
+  harness.store.onRoom(retry)
+  await harness.scheduler.advance(3_000)
+  expect(retry).toHaveBeenCalledOnce()
+})
+
+it('a log start needs no room for the rewrite of a large ledger', async () => {
+  const harness = await filled()
+  const { ledger } = harness.store
+  const others = Array.from({ length: 25_000 }, (_, i) => partition(i + 1))
+  for (const other of others) ledger.update(other, {})
+  await harness.run(ledger.save())
+  expect(harness.disk.peek(LEDGER_PATH).length).toBeGreaterThan(1 << 20)
+  // Almost half of the file becomes obsolete.
+  for (const other of others.slice(10)) ledger.update(other, {})
+  await harness.run(ledger.save())
+  harness.disk.leaveFree(0)
+  for (const other of others.slice(0, 20)) ledger.update(other, {})
+  harness.startEpoch(0)
+  await harness.run(harness.at(0).advanceLogStart(offset(4)))
+  expect(harness.at(0).segments[0]?.base).toBe(4)
+})
+
+it('a reset deletes a sole segment that is larger than the ballast', async () => {
+  const harness = await filled(16 << 20, 300)
+  const log = harness.at(0)
+  harness.disk.leaveFree(0)
+  const reset = log.reset({
+    logStart: offset(999),
+    base: offset(999),
+    lineage: [],
+    producers: null,
+  })
+  await harness.scheduler.advance(5_000)
+  expect(log.segments.map(({ base }) => base)).toEqual([999])
+  await reset
 })

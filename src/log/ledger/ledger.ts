@@ -209,7 +209,10 @@ export class Ledger {
     const slots = this.#slots()
     const changed = slots.filter(({ updatedAt }) => updatedAt > this.#savedUpdates)
     const entriesMax = Math.max(REWRITE_ENTRIES_MIN, 2 * slots.length)
-    const fits = this.#fileBytes > 0 && this.#fileEntries + changed.length < entriesMax
+    const isDue = this.#fileEntries + changed.length >= entriesMax
+    // A deletion may need this save, and the ballast has no room for two new files of any size.
+    const fits =
+      this.#fileBytes > 0 && (!isDue || (await this.#disk.freeBytes()) < 2 * this.#fileBytes)
     if (!fits || !(await this.#append(changed.map(({ entry }) => entry))))
       await this.#rewrite(this.entries())
     this.#savedUpdates = updates

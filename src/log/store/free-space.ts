@@ -14,7 +14,7 @@ import type { Disk } from '../../ports/disk.ts'
 
 const POLL_INTERVAL_MS = 1000
 /** XFS needs up to 256 KiB to create a file, and the ledger is saved too. */
-const BALLAST_BYTES = 2 << 20
+export const BALLAST_BYTES: number = 2 << 20
 
 /** The path of the ballast. */
 export const BALLAST = 'log-start.space'
@@ -136,7 +136,8 @@ export class FreeSpace {
     const ready = [...this.#waiting].filter(([, needsSpace]) => !needsSpace || !this.#full)
     for (const [waiter] of ready) this.#waiting.delete(waiter)
     for (const [waiter] of ready) waiter.retryWrites()
-    if (free < BALLAST_BYTES) return
+    // Other writes may have taken a part of the dropped ballast.
+    if (free < BALLAST_BYTES / 4) return
     const deletions = [...this.#deletions]
     this.#deletions.clear()
     for (const retry of deletions) retry()

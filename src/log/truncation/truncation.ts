@@ -21,6 +21,7 @@ import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
 import { decodeProducers } from '../state/producer-snapshot.ts'
 import { Producers } from '../state/producers.ts'
 import type { DamageFinder } from '../store/damage.ts'
+import { BALLAST_BYTES } from '../store/free-space.ts'
 import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { finishFileChange } from './file-change.ts'
 import { segmentPrefix } from './segment-prefix.ts'
@@ -179,7 +180,9 @@ export async function commitTruncation(
   const { host, identity, state, segments } = log
   const { ledger } = host
   const save = (): Promise<void> => ledger.save()
-  const freesSegment = active !== null && active.index < segments.length - 1
+  const isLarge = must(segments[0], 'A log has a segment').readableFromFile >= BALLAST_BYTES
+  const freesSegment =
+    active !== null && (active.index < segments.length - 1 || (starts !== null && isLarge))
   try {
     ledger.update(identity, { ...entry, generation: ledger.get(identity).generation + 1 })
     await host.retry(freesSegment ? () => host.makingRoom(save) : save, log)
