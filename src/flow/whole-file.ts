@@ -28,9 +28,13 @@ export async function replaceFile(
   try {
     await file.writeBehind(0, bytes)
     if (durable) await file.sync()
-  } finally {
+  } catch (error) {
     await file.close()
+    // The partial file may have taken the last free bytes.
+    await disk.remove(temporary).catch(() => undefined)
+    throw error
   }
+  await file.close()
   await disk.rename(temporary, path)
   if (durable) await finish(() => disk.syncDirectory(parentDirectory(path)))
 }

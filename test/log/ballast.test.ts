@@ -161,3 +161,26 @@ it('a reset deletes a sole segment that is larger than the ballast', async () =>
   expect(log.segments.map(({ base }) => base)).toEqual([999])
   await reset
 })
+
+it('a partition that has moved away deletes its segments', async () => {
+  const harness = await filled()
+  const { path } = must(harness.at(0).segments[0], 'It exists')
+  harness.disk.leaveFree(0)
+  const removal = harness.store.remove(partition(0))
+  await harness.scheduler.advance(5_000)
+  expect(harness.disk.has(path)).toBe(false)
+  await removal
+})
+
+it('a ledger that must be rewritten leaves the ballast to other deletions', async () => {
+  const harness = await filled()
+  const { disk, store } = harness
+  for (let i = 1; i < 25_000; i++) store.ledger.update(partition(i), {})
+  await harness.run(store.ledger.save())
+  disk.tamper(LEDGER_PATH, null)
+  disk.leaveFree(0)
+  store.ledger.update(partition(1), {})
+  const saving = harness.run(store.makingRoom(() => store.ledger.save()))
+  await expect(saving).rejects.toMatchObject({ kind: 'full' })
+  expect(disk.paths().filter((path) => path.endsWith('.new'))).toEqual([])
+})

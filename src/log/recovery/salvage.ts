@@ -21,7 +21,8 @@ async function revokeFrames(
   const last = Math.max(ledger.get(identity).generation, stopFile.generationOf(identity) ?? 0)
   ledger.update(identity, { ...change, validEnds: [], generation: last + 1 })
   stopFile.markOpened(identity)
-  await host.retry(() => ledger.save())
+  const save = (): Promise<void> => ledger.save()
+  await host.retry(change.change?.kind === 'reset' ? () => host.makingRoom(save) : save)
 }
 
 /** Removes a log. If its files are set aside, the replica must be marked as incomplete first. */
