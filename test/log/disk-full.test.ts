@@ -214,3 +214,21 @@ it.each(['twin', 'sync'])('a log start whose %s fails hides no later records', a
     await again.verify(0)
   }
 })
+
+it.each(['purge-offset', 'purge-offset.copy'])(
+  'a reset that finds no room for %s leaves the offset that a restart finds',
+  async (name) => {
+    const harness = await LogFixture.fresh()
+    const log = harness.at(0)
+    await harness.run(log.purgeOffset.raise(20))
+    const start = offset(0)
+    await harness.run(log.reset({ logStart: start, base: start, lineage: [], producers: null }))
+    const makeRoom = harness.disk.faults.fill(`${log.active.bytes.directory}/${name}`)
+    const reset = log.purgeOffset.reset(50).catch(asError)
+    await harness.settle()
+    makeRoom()
+    await harness.run(reset)
+    const again = await recovered(harness, harness.disk.copy())
+    expect(again.at(0).purgeOffset.value).toBe(log.purgeOffset.value)
+  },
+)

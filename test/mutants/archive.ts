@@ -193,4 +193,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'log === undefined || !isTransient(error)',
     'true',
   ),
+  'full-disk-splits-purge-offset': testedIn('log/disk-full')(
+    'a reset that finds no room',
+    'log/compaction/purge-offset',
+    'this.#log.host.retry(() => this.#save(to), this.#log)',
+    'this.#save(to)',
+  ),
 }

@@ -131,9 +131,13 @@ export class PurgeOffset {
     if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))
   }
 
-  /** Durably replaces the offset of a log that has just been emptied, which deletes its files. */
+  /**
+   * Durably replaces the offset of a log that has just been emptied, which deletes its files. Waits
+   * for space, because until then a restart would find another offset than memory has.
+   */
   async reset(to: number): Promise<void> {
-    if (to > 0 || this.#value > 0 || this.#file !== 'missing') await this.#save(to)
+    if (to > 0 || this.#value > 0 || this.#file !== 'missing')
+      await this.#log.host.retry(() => this.#save(to), this.#log)
   }
 
   /** Whether the directory should have a valid file. */
