@@ -232,3 +232,23 @@ it.each(['purge-offset', 'purge-offset.copy'])(
     expect(again.at(0).purgeOffset.value).toBe(log.purgeOffset.value)
   },
 )
+
+it('a cache that cannot be flushed neither spins nor polls ever faster', async () => {
+  const harness = await LogFixture.fresh({
+    settings: [{ ackAfter: 'memory', segmentBytes: 4 << 20 }],
+  })
+  const { store, scheduler } = harness
+  let reclaims = 0
+  const { bytes } = harness.at(0).active
+  const flush = bytes.flush.bind(bytes)
+  // Without this end, a loop of promises would also stop the test's timeout.
+  bytes.flush = (to) => (++reclaims > 5_000 ? new Promise(() => undefined) : flush(to))
+  const makeRoom = harness.disk.faults.fill('topics/')
+  harness.fillCache(0)
+  await scheduler.advance(20_000)
+  expect(reclaims).toBeLessThan(5_000)
+  makeRoom()
+  await scheduler.advance(1_500)
+  expect([store.full, store.pressed, harness.failures]).toEqual([false, false, []])
+  await harness.verify(0)
+})

@@ -199,4 +199,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#log.host.retry(() => this.#save(to), this.#log)',
     'this.#save(to)',
   ),
+  'full-cache-spins': testedIn('log/disk-full')(
+    'a cache that cannot be flushed',
+    'log/store/backpressure',
+    'ignoreTransient(error)',
+    'throw error',
+  ),
 }

@@ -8,9 +8,10 @@
 // rejects appends (full or failed disk) pauses no producers, so that all of them get the error.
 import { isClosed } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
-import type { Clock } from '../../ports/clock.ts'
+import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Arena } from '../cache/arena.ts'
 import type { SegmentBytes } from '../cache/segment-bytes.ts'
+import { ignoreTransient } from './free-space.ts'
 
 /**
  * Fractions of the cache that are unevictable when producers pause and resume. A pause lasts until
@@ -52,6 +53,7 @@ export class Backpressure {
   #waiters: (() => void)[] = []
   #resuming = false
   #reclaiming = false
+  #retry: Cancel | null = null
 
   constructor(arena: Arena, host: BackpressureHost) {
     this.#arena = arena
@@ -114,9 +116,12 @@ export class Backpressure {
     const work = this.#release().finally(() => {
       this.#reclaiming = false
       if (!this.#paused || this.#host.stopped()) return
-      if (this.#hasRoom) this.update()
-      // Readers still pin memory, or checkpoints are lagging. Retry shortly.
-      else this.#host.clock.after(RECLAIM_RETRY_MS, () => this.update())
+      if (this.#hasRoom) return this.update()
+      // Readers still pin memory, checkpoints are lagging or the disk is full. Retry shortly.
+      this.#retry ??= this.#host.clock.after(RECLAIM_RETRY_MS, () => {
+        this.#retry = null
+        this.update()
+      })
     })
     this.#host.background('make room', work)
   }
@@ -137,7 +142,8 @@ export class Backpressure {
         bytes.shrink()
       } catch (error) {
         // A closed segment belongs to a deleted topic, whose memory is already released.
-        if (!isClosed(error)) throw error
+        // After a transient error the segment repeats its writes by itself.
+        if (!isClosed(error)) ignoreTransient(error)
       }
     })
   }
