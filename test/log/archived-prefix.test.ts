@@ -136,6 +136,13 @@ describe('a log with an archived prefix', () => {
     expect(await transactionStartAfterRewind(bed)).toBe(0)
   })
 
+  it('keeps an open transaction at its local start if the seed is behind', async () => {
+    const bed = await afterFailedDrop(false)
+    // A log that closes during the sync of its new start takes the old seed back.
+    bed.store.ledger.update(bed.at(0).identity, { seed: null })
+    expect(await transactionStartAfterRewind(bed)).toBe(0)
+  })
+
   it('loses the prefix when records are deleted above the local start', async () => {
     const bed = await filled()
     await bed.run(bed.at(0).dropArchivedBelow(offset(16)))

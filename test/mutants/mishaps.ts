@@ -169,7 +169,8 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'crashed-eviction-loses-seed': prefix(
     'keeps an open transaction',
     'log/truncation/truncation',
-    'seed.base > base',
+    'transactionSeedAt(log, base, [])',
+    'null',
   ),
   'eviction-takes-rolled-for-sealed': testedIn('replication/transactions/archive')(
     'Broker %i keeps its producers',

@@ -12,7 +12,7 @@ import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
-import { seedAt } from '../partition/transactions.ts'
+import { seedAt, transactionSeedAt } from '../partition/transactions.ts'
 import { doubt } from '../recovery/doubt-file.ts'
 import { Segment } from '../segment/segment.ts'
 import { Lineage, cappedAt, type EpochStart } from '../state/lineage.ts'
@@ -163,9 +163,10 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
   }
   const { base } = must(segments[0], 'A log has a segment')
   const { seed } = host.ledger.get(log.identity)
-  // A crash can end an eviction after it has replaced this segment's seed.
-  const isReplaced = seed !== null && seed.base > base
-  return seededProducers(state, isReplaced ? { base, producers: seedAt(log, base) } : seed, base)
+  if (seed?.base === base || log.logStart >= base) return seededProducers(state, seed, base)
+  // An eviction saves the seed and the local start in two steps, so they may not match.
+  const producers = transactionSeedAt(log, base, [])
+  return seededProducers(state, producers && { base, producers }, base)
 }
 
 /**
