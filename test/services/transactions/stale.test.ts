@@ -77,3 +77,23 @@ test(
     expect(await it.committed(0)).toContain('a')
   }),
 )
+
+test(
+  'a deposed leader does not fence a producer whose transaction has ended at its successor',
+  world({ settings: { 'disk.reserve.bytes': '1000' } }, async (it, cluster) => {
+    const producer = await it.producer(1)
+    const deposed = ((await producer.coordinator()) % 3) + 1
+    const partition = deposed - 1
+    await producer.send(it.topic, 'a', [partition])
+    // Without space for the metadata log, the broker hands over but never learns of its successor.
+    cluster.machine(deposed).disk.leaveFree(0)
+    cluster.shun(deposed)
+    await cluster.sleep(3000)
+    expect(await cluster.client.leaderOf(it.topic, partition)).not.toBe(deposed)
+    expect(await producer.end(true)).toBe(0)
+    await cluster.sleep(5000)
+    await producer.send(it.topic, 'b', [partition])
+    expect(await producer.end(true)).toBe(0)
+    expect(await it.committed(partition)).toEqual(['a', 'b'])
+  }),
+)

@@ -5,6 +5,7 @@
 // A leader asks all coordinators about each transaction that stays open between two scans. The
 // partition joined that transaction before the question, so a coordinator that does not know it
 // never will. A deposed coordinator might not know it either, so each must prove that it leads.
+// So must the partition's leader afterwards, because the marker may have gone to its successor.
 // A write during the question voids the result, because it may belong to the next transaction.
 // The producer is fenced first, because it may take the records for a part of its transaction.
 import { forEachInSteps, inSlices, type Steps } from '../../../base/slices.ts'
@@ -45,6 +46,13 @@ function progressOf({ leader, producerId, firstOffset }: Open): string | null {
   const open = leader.log.state.producers.openTransaction(producerId)
   if (open?.transactionStart !== firstOffset) return null
   return `${open.producerEpoch}/${open.lastSequence}/${open.lastTimestamp}`
+}
+
+/** The leaders of `branches` that no write quorum confirms. */
+async function deposedLeaders(branches: readonly Open[]): Promise<Set<Partition>> {
+  const leaders = [...new Set(branches.map(({ leader }) => leader))]
+  const leads = await Promise.all(leaders.map((leader) => leader.confirmEpoch()))
+  return new Set(leaders.filter((_, at) => leads[at] !== true))
 }
 
 /** Watches the open transactions of the partitions that this broker leads. */
@@ -146,8 +154,10 @@ export class HangingTransactions {
     const searched = new Set(responses.flatMap((response) => response?.searched ?? []))
     if (searched.size < shards.length) return []
     const known = new Set(responses.flatMap((response) => response?.known ?? []))
-    return branches.filter(
-      (branch, at) => !known.has(at) && before[at] !== null && before[at] === progressOf(branch),
-    )
+    const deposed = confirms ? await deposedLeaders(branches) : null
+    return branches.filter((branch, at) => {
+      const isUnchanged = before[at] !== null && before[at] === progressOf(branch)
+      return !known.has(at) && isUnchanged && deposed?.has(branch.leader) !== true
+    })
   }
 }
