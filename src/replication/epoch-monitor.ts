@@ -65,6 +65,7 @@ export class EpochMonitor {
   /** The last time at which enough members were connected. */
   #connectedMs: number
   #isConnected = false
+  #isSuperseded = false
   /** Whether promises have been held back, because a better member was asked to lead. */
   #hasDeclined = false
   /** The high watermark at the last two ticks. A replica that has the older one has caught up. */
@@ -324,6 +325,12 @@ export class EpochMonitor {
     return this.#handover !== null
   }
 
+  /** A peer has a newer epoch. Its metadata may never come, if this broker cannot store it. */
+  supersede(): void {
+    this.#isSuperseded = true
+    this.checkReach()
+  }
+
   /** Rejects produce requests at once if they cannot reach a write quorum. */
   checkReach(nowMs: number = this.#nowMs): void {
     const { placement, host } = this.#replica
@@ -338,7 +345,8 @@ export class EpochMonitor {
     // Every change of a channel comes here, so an earlier connection has lasted until now.
     if (this.#isConnected || connected >= needed) this.#connectedMs = nowMs
     this.#isConnected = connected >= needed
-    const isDoubtful = isAvailable || connected < write || nowMs - this.#progressMs >= REPLACED_MS
+    const isStuck = nowMs - this.#progressMs >= REPLACED_MS
+    const isDoubtful = this.#isSuperseded || isAvailable || connected < write || isStuck
     const hasRivals = copyset.length - ended >= Math.max(write, 2)
     // With a majority left, the controller may be about to shrink the copyset.
     const mayShrink = connected * 2 > copyset.length && nowMs - this.#connectedMs < REPLACED_MS

@@ -190,6 +190,7 @@ export class Replica implements ConnectedEndpoint, LogListener {
       this.#heardEpoch = Math.max(this.#heardEpoch, message.epoch)
       return this.#options.onNewerEpoch()
     }
+    if (message.epoch > this.placement.epoch) this.monitor?.supersede()
     if (message.kind === 'behind' && this.#defer(from, message)) return
     if (message.kind === 'begin' && this.#declinesStreams) return
     if (message.kind === 'begin' && this.#awaitsArchive(from, message)) return

@@ -5,7 +5,7 @@ import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset as at } from '../../src/base/units.ts'
 import { planUpload } from '../../src/tier/upload/plan.ts'
-import { Api } from '../broker/requests.ts'
+import { Api, fetchBody } from '../broker/requests.ts'
 import { scenario } from '../replication/scenario.ts'
 import type { Scenario } from '../replication/scenario.ts'
 import { succeeded } from './client.ts'
@@ -274,4 +274,18 @@ test(
       expect(await it.values()).toEqual(['a', 'b', 'c'])
     },
   ),
+)
+
+test.each(['0', '1000'])(
+  'A former leader without space for the metadata log sends its readers away (reserve %s)',
+  (reserve) =>
+    scenario({ settings: { 'disk.reserve.bytes': reserve } }, async (it, cluster) => {
+      await it.produce('a')
+      cluster.machine(1).disk.leaveFree(0)
+      await cluster.client.createTopic('other')
+      await cluster.until(() => it.metadata.leader !== 1)
+      await cluster.sleep(10_000)
+      const { responses } = await cluster.client.call(1, Api.fetch, 16, fetchBody(it.topic, 1))
+      expect(responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    })(),
 )
