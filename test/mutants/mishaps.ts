@@ -119,6 +119,18 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#heads.set(tier, head)',
     ';',
   ),
+  'restart-forgets-direct-routes': testedIn('services/diskless/clients')(
+    'a restarted broker gives',
+    'services/diskless/broker/zones',
+    'teller?.id !== member.peers.selfId',
+    'true',
+  ),
+  'overlapping-routes-are-silent': testedIn('services/diskless/clients')(
+    'a broker warns if a producer',
+    'services/diskless/broker/clients/route-order',
+    'older[0]?.[1].hinted ?? null',
+    'null',
+  ),
   'order-blames-store-for-pause': testedIn('services/diskless/faults')(
     'a broker does not blame the store',
     'services/diskless/broker/pack-stores',

@@ -57,6 +57,11 @@ export class Cache<Key, Value> {
     return this.#entries.get(key)?.value
   }
 
+  /** A copy of the keys. */
+  keys(): Key[] {
+    return [...this.#entries.keys()]
+  }
+
   /** Adds or replaces an entry as the newest, and evicts down to the bounds. */
   set(key: Key, value: Value): void {
     const { entriesMax = Infinity, sizeMax = Infinity, sizeOf, keepsNewest } = this.#bounds

@@ -28,6 +28,46 @@ test('a client that follows only a new leader epoch gets no stand-in (librdkafka
     expect(await valuesOf({ ...site, client: near })).toEqual(['a'])
   }))
 
+test('a restarted broker gives a client the same route as the others', () =>
+  withFixture({}, async (site) => {
+    const { cluster, topic } = site
+    const near = clientNear(site, STAND_IN)
+    const leaders = (): Promise<number[]> =>
+      Promise.all([1, 2, 3].map(async (id) => (await near.describe(topic, 0, id)).leaderId))
+    // No stand-in can serve this request.
+    await near.call(STAND_IN, Api.deleteRecords, 2, { topics: [], timeoutMs: 1000 })
+    await cluster.sleep(100)
+    expect(await leaders()).toEqual([LEADER, LEADER, LEADER])
+    cluster.machine(3).kill()
+    await cluster.machine(3).start()
+    near.disconnect()
+    await cluster.sleep(1000)
+    expect(await leaders()).toEqual([LEADER, LEADER, LEADER])
+  }))
+
+test('a broker warns if a producer without idempotence has batches on two routes', () =>
+  withFixture({}, async (site) => {
+    const { cluster, topic } = site
+    const near = clientNear(site, STAND_IN)
+    const warnings = (): unknown[] => cluster.logged('a producer may have lost its order')
+    site.beforePut = () => cluster.sleep(500)
+    await Promise.all(['a', 'b'].map((value) => near.produceTo(STAND_IN, topic, [value])))
+    expect(warnings()).toEqual([])
+    site.beforePut = () => cluster.sleep(1500)
+    const first = near.produceTo(STAND_IN, topic, ['c'])
+    await cluster.sleep(400)
+    site.beforePut = () => undefined
+    // The client gets the real leader, in a newer version of the metadata.
+    await clientNear(site, STAND_IN).call(LEADER, Api.deleteRecords, 2, {
+      topics: [],
+      timeoutMs: 1,
+    })
+    await cluster.machine(3).stop()
+    await Promise.all([first, near.produceTo(LEADER, topic, ['d'])])
+    expect(await valuesOf(site)).toEqual(['a', 'b', 'c', 'd'])
+    expect(warnings()).toHaveLength(1)
+  }))
+
 test('a partition without a quorum delays no producer of another one in the same pack', () => {
   const replicas = [
     [1, 2, 3],

@@ -164,6 +164,7 @@ export class DisklessService implements RemoteStorage {
 
   onMetadata(delta: ImageDelta): void {
     const { brokers, topicConfigs, partitions, before, image } = delta
+    this.routes.onMetadata(delta)
     this.#routeOrder.onMetadata(delta)
     if (brokers.length > 0) this.#relay.abandonFenced()
     const changed = [...topicConfigs, ...partitions.map(({ topicId }) => topicId)]

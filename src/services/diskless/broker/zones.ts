@@ -17,6 +17,7 @@ import type {
   StandIns,
 } from '../../../broker/policies/routes.ts'
 import { BUCKETLESS_PROPERTY } from '../../../cluster/decide/bucketless.ts'
+import type { ImageDelta } from '../../../cluster/image-delta.ts'
 import type { PartitionImage, TopicImage } from '../../../cluster/image.ts'
 import { standInOf } from '../../../cluster/placement/stand-in.ts'
 import type { PartitionIdentity } from '../../../log/store/log-host.ts'
@@ -98,8 +99,26 @@ export class Zones implements Routes {
   /** Like `hintOf`, but null while the client must talk to the real leaders. */
   zoneOf(client: Client): string | null {
     const zone = this.hintOf(client)
-    const untilMs = zone === null ? undefined : this.#direct.get(keyOf(client))
-    return (untilMs ?? -Infinity) > this.#broker.ports.clock.monotonicMs() ? null : zone
+    return zone !== null && this.#isDirect(keyOf(client)) ? null : zone
+  }
+
+  #isDirect(key: string): boolean {
+    return (this.#direct.get(key) ?? -Infinity) > this.#broker.ports.clock.monotonicMs()
+  }
+
+  /**
+   * A broker that was away lacks the clients that get the real leaders. They would alternate between
+   * two routes, so one of the other brokers announces them again.
+   */
+  onMetadata({ brokers, image }: ImageDelta): void {
+    if (!brokers.some((id) => image.isLive(id))) return
+    const { member, supervisor } = this.#broker
+    const teller = image.liveBrokers().find(({ id }) => !brokers.includes(id))
+    if (teller?.id !== member.peers.selfId) return
+    const announceAll = async (): Promise<void> => {
+      for (const key of this.#direct.keys()) if (this.#isDirect(key)) await this.#announce(key)
+    }
+    supervisor.watch('route a client', announceAll())
   }
 
   /** Whether a topic has stand-ins. */

@@ -9,6 +9,9 @@
 //    librdkafka repeats the batch behind its successors even with retries=0.
 // 2. A broker may be silent, or get a batch late. So no batch is appended after one of its client
 //    with a newer stamp. It gets NOT_LEADER_OR_FOLLOWER, as on an ordinary topic.
+//
+// A stand-in changes without a new epoch, so outdated metadata can lead a client back to its former
+// route. No broker can tell those batches from earlier ones, so it warns when such routes overlap.
 import { assert } from '../../../../base/assert.ts'
 import { Cache } from '../../../../base/collections/cache.ts'
 import { crc32cRange } from '../../../../base/crc32c.ts'
@@ -18,6 +21,7 @@ import { firstEpoch } from '../../../../cluster/decide/first-epochs.ts'
 import { isDiskless } from '../../../../cluster/decide/storage-mode.ts'
 import type { ImageDelta } from '../../../../cluster/image-delta.ts'
 import type { ClusterImage, TopicImage } from '../../../../cluster/image.ts'
+import { LogLimiter } from '../../../../flow/log-limiter.ts'
 import type { PartitionIdentity } from '../../../../log/store/log-host.ts'
 import type { Partition } from '../../../../replication/partition.ts'
 import type { BucketWrite, Placed, Sender } from '../../../../broker/policies/storage.ts'
@@ -70,6 +74,8 @@ interface Flow {
 }
 
 interface Pending extends Pick<BucketWrite, 'deadlineMs' | 'requester'>, Pick<Ticket, 'stamp'> {
+  /** The id of a client with a zone hint, or null. */
+  readonly hinted: string | null
   /** Set once another broker has stopped waiting for it. Their stamps may be equal. */
   isOvertaken?: true
 }
@@ -104,6 +110,7 @@ export class RouteOrder {
   readonly #plainUntil = new Map<string, number>()
   /** By client, the question that still takes partitions in this turn. */
   readonly #asking = new Map<number, { ends: RouteEnd[]; readonly answered: Promise<unknown> }>()
+  readonly #warnings = new LogLimiter({ linesMax: 10 })
   /** Counts the changes among the brokers, each of which may change stand-ins. */
   #brokerChanges = 0
 
@@ -163,7 +170,7 @@ export class RouteOrder {
     const former = this.#ledUntil.get(topicId)?.get(index) ?? (hasHint ? 0 : null)
     const marks = hasHint && image.property(BUCKETLESS_PROPERTY)
     const name = hasHint ? `${epoch} ${zone} ${this.#brokerChanges} ${marks}` : epoch
-    return { epoch, isNamed, name, stamp: isNamed ? image.version : former }
+    return { epoch, hasHint, isNamed, name, stamp: isNamed ? image.version : former }
   }
 
   /** Uploads a batch that has no sequence number, and appends it in its turn. */
@@ -176,7 +183,8 @@ export class RouteOrder {
     const { absences } = flow
     const route = this.#routeOf(sender, to)
     let stamp = route.stamp === null ? null : (flow.stamp = Math.max(flow.stamp, route.stamp))
-    const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0 }
+    const hinted = route.hasHint ? sender.clientId : null
+    const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0, hinted }
     const commit = (placeholder: Uint8Array): Promise<Placed> => {
       // The client may have heard of this broker's takeover before the broker did.
       const { name, stamp: latest } = stamp === null ? this.#routeOf(sender, to) : route
@@ -245,7 +253,7 @@ export class RouteOrder {
 
   /** Resolves once a client's batches with these or older stamps have their results. */
   async #end(client: number, ends: readonly RouteEnd[]): Promise<object> {
-    const { clock } = this.#broker.ports
+    const { clock, telemetry } = this.#broker.ports
     const older = ends.flatMap((end) => {
       const key = keyOf(client, end)
       const { flow = this.#flows.peek(key), pending = [] } = this.#busy.get(key) ?? {}
@@ -255,6 +263,11 @@ export class RouteOrder {
         ([, batch]) => batch.stamp <= end.stamp && !isAbandoned(batch, clock),
       )
     })
+    const clientId = older[0]?.[1].hinted ?? null
+    if (clientId !== null && this.#warnings.admits(clock.monotonicMs(), clientId)) {
+      const advice = 'its stand-in changed while it had batches in flight; enable idempotence'
+      telemetry.log('warn', 'a producer may have lost its order', { clientId, advice })
+    }
     const timeUp = Promise.withResolvers<void>()
     const cancel = clock.after(DRAIN_MS, timeUp.resolve)
     await Promise.race([Promise.all(older.map(([ended]) => ended)), timeUp.promise]).finally(cancel)
