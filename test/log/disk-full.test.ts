@@ -156,6 +156,15 @@ it('a journal retries a failed preallocation once space is available', async () 
   expect(must(harness.models[0], 'model').acked).toBe(100)
 })
 
+it('background work that keeps finding the disk full is logged once a minute', async () => {
+  const { store, scheduler, telemetry } = await LogFixture.fresh()
+  for (let i = 0; i < 100; i++) {
+    store.background('trim', Promise.reject(new OperatingError('full', `No room for file ${i}`)))
+    await scheduler.advance(1000)
+  }
+  expect(telemetry.lines.filter(({ level }) => level === 'error')).toHaveLength(2)
+})
+
 it('a ledger whose rewrites have found room for one copy is not reported as damaged', async () => {
   const harness = await LogFixture.fresh()
   const { disk, scheduler, store } = harness

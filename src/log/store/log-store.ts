@@ -10,6 +10,7 @@ import { KiB } from '../../base/units.ts'
 import { sleep } from '../../flow/backoff.ts'
 import { FailureLog } from '../../flow/failure-log.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
 import { RETRY_MS } from '../../flow/retry-policies.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
 import { parentDirectory } from '../../flow/whole-file.ts'
@@ -131,6 +132,7 @@ export class LogStore implements LogHost {
   readonly #journalRetry: RetryableWriter = { retryWrites: () => this.#retryWrites() }
   #onFailure: (error: Error) => void
   readonly #background = new Set<Promise<void>>()
+  readonly #transientLines = new LogLimiter({ linesMax: 20 })
 
   private constructor(
     deps: LogStoreDeps,
@@ -461,6 +463,8 @@ export class LogStore implements LogHost {
       if (retryWrites !== undefined && isTransient(error))
         this.#space.retryLater({ retryWrites }, error)
       this.#onWriteError(error)
+      // A follower repeats its deletion with each message of its leader.
+      if (isTransient(error) && !this.#transientLines.admits(this.clock.monotonicMs(), name)) return
       this.#telemetry.log('error', 'background work failed', { name, error: String(error) })
     })
     this.#background.add(supervised)
