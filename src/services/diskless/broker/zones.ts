@@ -107,8 +107,8 @@ export class Zones implements Routes {
   }
 
   /**
-   * A broker that was away lacks the clients that get the real leaders. They would alternate between
-   * two routes, so one of the other brokers announces them again.
+   * A broker that was away lacks the clients that get the real leaders. They would alternate
+   * between two routes, so one of the other brokers announces them again.
    */
   onMetadata({ brokers, image }: ImageDelta): void {
     if (!brokers.some((id) => image.isLive(id))) return
