@@ -1,6 +1,6 @@
 // Bugs that the seeded simulation has found. Any change of timing gives a seed another run, so each
 // bug is reduced to the steps that cause it.
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { offset as at } from '../../src/base/units.ts'
@@ -262,7 +262,7 @@ test(
       await it.produce('b')
       // The metadata log still has room.
       disk.faults.fill('journal/ledger')
-      vi.spyOn(disk, 'freeBytes').mockResolvedValue(0)
+      disk.freeBytes = () => Promise.resolve(0)
       cluster.heal()
       await cluster.until(() => it.replica(4)?.log.isTruncating === true)
       await cluster.sleep(3000)

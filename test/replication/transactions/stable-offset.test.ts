@@ -1,9 +1,8 @@
 // Tests the last stable offset through failovers, deletions, losses and damage.
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
 import { ErrorCode } from '../../../src/base/error-codes.ts'
 import { offset } from '../../../src/base/units.ts'
-import { RetentionSweeper } from '../../../src/log/retention/sweeper.ts'
 import { SectionKind, sectionOf } from '../../../src/log/segment/segment-format.ts'
 import { isControl } from '../../../src/record/header.ts'
 import { Api, fetchBody } from '../../broker/requests.ts'
@@ -243,13 +242,15 @@ test(
   plain({ brokers: 1, replicas: [1] }, async (model) => {
     const { cluster, topic } = model.it
     const machine = cluster.machine(1)
+    const configs = { 'retention.ms': '15000' }
+    const other = await cluster.client.createTopic('other', { replicas: [[1]], configs })
+    await cluster.client.produce(other, ['expires'])
     await damageProducers(model)
     for (let i = 0; i < 10_000; i++) machine.disk.faults.failNth('open', 1, 'ENOSPC', '.doubt')
-    const start = vi.spyOn(RetentionSweeper.prototype, 'start')
     await machine.start()
-    await cluster.sleep(5000)
-    expect(start).toHaveBeenCalled()
-    start.mockRestore()
+    const logStart = () => machine.broker.partitions.get(other.topicId, 0)?.log.logStart
+    await cluster.until(() => logStart() === 0)
+    await cluster.until(() => logStart() === 1, 30_000)
     await machine.broker.member.controller.deleteTopics([{ name: topic.name, topicId: null }])
     await cluster.sleep(5000)
     expect(machine.files.list(topic.topicId)).toEqual([])
