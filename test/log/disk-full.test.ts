@@ -261,3 +261,28 @@ it('a cache that cannot be flushed neither spins nor polls ever faster', async (
   expect([store.full, store.pressed, harness.failures]).toEqual([false, false, []])
   await harness.verify(0)
 })
+
+it('a checkpoint that fails behind a full journal pauses before its next attempt', async () => {
+  const harness = await LogFixture.fresh()
+  const { store, scheduler } = harness
+  const log = harness.at(0)
+  let attempts = 0
+  const persist = log.persist.bind(log)
+  // Without this end, a loop of promises would also stop the test's timeout.
+  log.persist = () => (++attempts > 5_000 ? new Promise(() => undefined) : persist())
+  const makeRoom = harness.disk.faults.fill('topics/')
+  // The last file needs a spare that was prepared while another one was released.
+  vi.spyOn(store.journal, 'backlogged', 'get').mockImplementation(
+    () => store.journal.full.length >= TINY.journal.filesMax - 1,
+  )
+  for (let i = 0; i < 30; i++) {
+    harness.append(0, { size: 9_000 })
+    await scheduler.advance(5)
+  }
+  await scheduler.advance(20_000)
+  expect(attempts).toBeLessThan(5_000)
+  makeRoom()
+  await scheduler.advance(2_000)
+  expect([store.full, store.pressed, harness.failures]).toEqual([false, false, []])
+  expect(log.heldEnd).toBe(log.nextOffset)
+})

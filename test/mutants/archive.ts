@@ -205,4 +205,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'ignoreTransient(error)',
     'throw error',
   ),
+  'failed-checkpoint-spins': testedIn('log/disk-full')(
+    'a checkpoint that fails',
+    'log/journal/checkpointer',
+    'this.#loop.failures === 0',
+    'true',
+  ),
 }

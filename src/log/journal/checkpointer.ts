@@ -36,11 +36,11 @@ export class Checkpointer {
     )
   }
 
-  /** Starts a checkpoint if one is due and none is running. */
+  /** Starts a checkpoint if one is due, unless one is running or has just failed. */
   run(journal: Journal, options: JournalOptions): void {
     if (dueFile(journal, options) === null) return
     this.#due = { journal, options }
-    this.#loop.start(AT_ONCE)
+    if (this.#loop.failures === 0) this.#loop.start(AT_ONCE)
   }
 
   /** Removes a deleted partition from the owners of all journal files. */
