@@ -10,6 +10,7 @@ import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
 import { LogFixture, MODES, Model, TINY, settings } from './fixture.ts'
+import { Shortages, type ShortageShape } from './shortages.ts'
 
 const KIB = 1024
 
@@ -27,6 +28,8 @@ export interface ScenarioShape {
   readonly archives?: boolean
   /** Whether logs change between the journal and commits to their segments. */
   readonly skipsJournal?: boolean
+  /** Adds transient errors in all kinds of calls, and changes of `ackAfter`. */
+  readonly shortages?: ShortageShape
 }
 
 /** Event counts, which show that a run exercised the code. */
@@ -91,7 +94,7 @@ export async function runScenario(
   }
   const journal = { ...options.journal, fileBytes: options.journal.fileBytes * KIB }
   const large = shape.skipsJournal === true && { largeCommitBytes: 1 + prng.below(600) }
-  const sized = { ...options, journal, ...large }
+  const sized = { ...options, journal, ...large, isEncrypted: shape.shortages?.isEncrypted }
   const modes = 2 + prng.below(3)
   const models = Array.from({ length: modes }, (_, i) => {
     const ackAfter = prng.chance(0.6) ? 'fsync' : (MODES[prng.below(3)] ?? 'fsync')
@@ -107,7 +110,12 @@ export async function runScenario(
       if (from.endsWith(SPARE_FILE_NAME)) counts.reused++
       return rename(from, to)
     }
-    await act(harness, prng, shape, counts)
+    const shortages = shape.shortages && new Shortages(harness, disk, shape.shortages)
+    await act(harness, prng, shape, counts, shortages)
+    if (shortages !== undefined && prng.chance(0.5)) {
+      await shortages.recover()
+      for (const model of models) await harness.verify(model.index)
+    }
     disk.faults.rates = {}
     counts.full += disk.faults.counts.ENOSPC
     // Deliver pending completions now, because none arrive after the kill.
@@ -155,7 +163,10 @@ async function act(
   prng: Prng,
   shape: ScenarioShape,
   counts: ScenarioCounts,
+  shortages: Shortages | undefined,
 ): Promise<void> {
+  const watch = (name: string, work: Promise<void>): void =>
+    shortages === undefined ? void work.catch(() => undefined) : shortages.watch(name, work)
   for (const model of harness.models) harness.startEpoch(model.index)
   const { models } = harness
   for (let i = 0; i < shape.acts; i++) {
@@ -163,7 +174,10 @@ async function act(
     const log = harness.at(model.index)
     const choice = prng.below(100)
     if (log.skipsJournal && prng.chance(model.index * 0.04)) log.returnToJournal()
-    if (shape.archives === true && prng.chance(0.06)) dropArchived(model, log, counts)
+    if (shortages !== undefined && prng.chance(0.03))
+      harness.configure(model, MODES[prng.below(3)] ?? 'fsync')
+    if (shape.archives === true && prng.chance(0.06))
+      watch('evict', dropArchived(model, log, counts))
     else if (choice < 70) {
       // A leader would reject appends now. Earlier appends keep waiting.
       if (harness.store.full) {
@@ -186,41 +200,35 @@ async function act(
       log.roll()
       counts.rolls++
     } else if (choice < 95) {
-      log.persist().catch(() => undefined)
+      watch('persist', log.persist())
     } else if (choice < 96) {
       harness.store.journal.seal()
     } else if (choice < 97) {
       harness.startEpoch(model.index)
     } else if (choice < 98) {
-      log.flush().catch(() => undefined)
+      watch('flush', log.flush())
     } else if (model.acked > model.logStart && prng.chance(0.5)) {
       const known = model.batches.filter((batch) => batch.end <= model.acked)
       const to = known[prng.below(known.length)]?.end ?? 0
       model.logStartAsked = Math.max(model.logStartAsked, to)
-      log.advanceLogStart(offset(to)).then(
-        () => {
-          model.logStart = Math.max(model.logStart, to)
-        },
-        () => undefined,
-      )
+      const advanced = log.advanceLogStart(offset(to)).then(() => {
+        model.logStart = Math.max(model.logStart, to)
+      })
+      watch('advance', advanced)
     }
     if (harness.failures.length > 0) throw harness.failures[0] as Error
   }
 }
 
 /** Drops sealed, acknowledged segments except the newest, as if they were archived. */
-function dropArchived(model: Model, log: PartitionLog, counts: ScenarioCounts): void {
+async function dropArchived(model: Model, log: PartitionLog, counts: ScenarioCounts): Promise<void> {
   const acked = log.segments.filter(({ sealed, end }) => sealed !== null && end <= model.acked)
   const to = acked.at(-1)?.base ?? 0
   if (to <= log.localStart) return
   counts.dropped++
   model.localStartAsked = Math.max(model.localStartAsked, to)
-  log.dropArchivedBelow(offset(to)).then(
-    () => {
-      model.localStart = Math.max(model.localStart, to)
-    },
-    () => undefined,
-  )
+  await log.dropArchivedBelow(offset(to))
+  model.localStart = Math.max(model.localStart, to)
 }
 
 interface CheckOptions {
@@ -276,10 +284,10 @@ async function checkStore(harness: LogFixture, how: CheckOptions): Promise<void>
     const name = `partition ${model.index} (${model.settings.ackAfter})`
     const mode = model.settings.ackAfter
     const end = log.nextOffset
-    if (mode === 'fsync' && end < model.acked) {
+    if (end < model.durable || (mode === 'fsync' && end < model.promised)) {
       throw new Error(`${name} lost acknowledged records: ends at ${end}, not ${model.acked}`)
     }
-    if (mode === 'write' && how.keptAll && end < model.acked) {
+    if (mode === 'write' && how.keptAll && end < model.promised) {
       throw new Error(`${name} lost written records on a kill: ${end}, not ${model.acked}`)
     }
     if (end < log.syncedEnd) throw new Error(`${name} takes a crash for damage`)

@@ -3,6 +3,7 @@
 import { Prng } from '../../src/base/prng.ts'
 import { leaderEpoch, offset } from '../../src/base/units.ts'
 import type { Offset } from '../../src/base/units.ts'
+import { openingSettings } from '../../src/broker/partitions/topic-rules.ts'
 import type { AckAfter, LogSettings, PartitionIdentity } from '../../src/log/store/log-host.ts'
 import { LogStore } from '../../src/log/store/log-store.ts'
 import type { LogStoreOptions } from '../../src/log/store/log-store.ts'
@@ -70,6 +71,11 @@ export class Model {
   batches: Appended[] = []
   /** Exclusive end of the offsets acknowledged at the topic's `ackAfter` level. */
   acked = 0
+  /** The offset from which the current `ackAfter` applies, and the end that `fsync` gave before. */
+  ackAfterFrom = 0
+  durable = 0
+  /** Whether `ackAfter` has changed since the last recovery. A broker records that in a file. */
+  mayBeTorn = false
   written = 0
   end = 0
   epoch = 0
@@ -88,6 +94,16 @@ export class Model {
     this.settings = logSettings
   }
 
+  /** The settings with which a broker would open the log. */
+  get opening(): LogSettings {
+    return openingSettings(this.settings, this.mayBeTorn)
+  }
+
+  /** Like `acked`, or 0 if nothing has been acknowledged since `ackAfter` changed. */
+  get promised(): number {
+    return this.acked > this.ackAfterFrom ? this.acked : 0
+  }
+
   /** A copy that later appends do not change. */
   copy(): Model {
     const copy = new Model(this.index, this.settings)
@@ -102,6 +118,8 @@ export class Model {
     this.batches = this.batches.filter((batch) => batch.end <= end)
     this.end = end
     this.acked = Math.min(this.acked, end)
+    this.ackAfterFrom = Math.min(this.ackAfterFrom, end)
+    this.mayBeTorn = false
     this.written = Math.min(this.written, end)
     this.sequences.clear()
     for (const batch of this.batches) {
@@ -152,7 +170,7 @@ export class LogFixture {
   static async open(
     at: { readonly scheduler: Scheduler; readonly disk: Disk } & Omit<PreviousRun, 'clean'>,
     models: Model[],
-    options: LogStoreOptions = TINY,
+    options: LogStoreOptions & { readonly isEncrypted?: boolean | undefined } = TINY,
     clean = false,
     left: readonly number[] = [],
   ): Promise<LogFixture> {
@@ -160,7 +178,8 @@ export class LogFixture {
     const clock = new SimClock(scheduler)
     const telemetry = new SimTelemetry()
     const failures: Error[] = []
-    const view = encryptsFixtures() ? encrypted(disk, entropyOf(scheduler)) : disk
+    const isEncrypted = options.isEncrypted === true || encryptsFixtures()
+    const view = isEncrypted ? encrypted(disk, entropyOf(scheduler)) : disk
     const opening = LogStore.open(
       { disk: view, clock, crypto: simCrypto(entropyOf(at.scheduler), real), telemetry },
       options,
@@ -169,7 +188,7 @@ export class LogFixture {
         ...run,
         clean,
         settingsOf: (identity) =>
-          models.find((model) => model.index === identity.index)?.settings ?? null,
+          models.find((model) => model.index === identity.index)?.opening ?? null,
         topicName: () => 'orders',
       },
       (error) => failures.push(error),
@@ -206,7 +225,8 @@ export class LogFixture {
 
   /** Opens the log of a model's partition if needed and routes acknowledgements to the model. */
   async log(model: Model): Promise<PartitionLog> {
-    const log = await this.run(this.store.open(partition(model.index), model.settings))
+    const log = await this.run(this.store.open(partition(model.index), model.opening))
+    if (model.mayBeTorn) log.configure(model.settings)
     log.listener = {
       held: (end) => {
         model.acked = Math.max(model.acked, end)
@@ -249,6 +269,8 @@ export class LogFixture {
       time: shape.time ?? 1_000 + model.end,
     })
     const log = this.at(index)
+    if (log.settings.ackAfter === model.settings.ackAfter)
+      model.ackAfterFrom = Math.min(model.ackAfterFrom, model.end)
     const base = log.append(batch, this.clock.wallMs())
     if (base !== model.end) throw new Error(`Appended at ${base} instead of ${model.end}`)
     const last = sequence + count - 1
@@ -256,6 +278,15 @@ export class LogFixture {
     const bytes = Uint8Array.from(batch)
     model.batches.push({ base, end: base + count, bytes, producerId, sequence: last })
     model.end += count
+  }
+
+  /** Changes `ackAfter`. A log may take a while to leave `memory` mode. */
+  configure(model: Model, ackAfter: AckAfter): void {
+    if (model.settings.ackAfter === 'fsync') model.durable = Math.max(model.durable, model.promised)
+    model.ackAfterFrom = Infinity
+    model.mayBeTorn = true
+    model.settings = { ...model.settings, ackAfter }
+    this.at(model.index).configure(model.settings)
   }
 
   /** Appends until nothing in the cache's memory can be evicted. */

@@ -4,7 +4,7 @@ import type { Prng } from '../../src/base/prng.ts'
 
 /** A Disk call that may receive a fault. */
 export interface DiskCall {
-  readonly kind: 'open' | 'read' | 'write' | 'sync' | 'entries' | 'syncDirectory'
+  readonly kind: 'open' | 'read' | 'write' | 'sync' | 'truncate' | 'entries' | 'syncDirectory'
   readonly path: string
   /** Position and length of reads and writes, else 0. */
   readonly at: number
@@ -12,7 +12,15 @@ export interface DiskCall {
 }
 
 /** A disk fault. `misdirect` writes to the wrong position and reports success. */
-export type DiskFault = 'EIO' | 'ENOSPC' | 'misdirect'
+export type DiskFault = 'EIO' | 'ENOSPC' | 'EMFILE' | 'misdirect'
+
+/** The calls that can get each transient error. A failed sync of a file is never transient. */
+const SHORTAGES = [
+  { fault: 'ENOSPC', kinds: ['open', 'write', 'truncate', 'entries', 'syncDirectory'] },
+  { fault: 'EMFILE', kinds: ['open', 'entries', 'syncDirectory'] },
+] as const
+const OUTAGE_PATHS = ['', '', 'topics/', '.seg', 'journal/', 'ledger', 'log-start']
+const OUTAGE_MS_MAX = 3_000
 
 /** Chances per call, in [0, 1]; absent is 0. */
 export interface FaultRates {
@@ -27,9 +35,10 @@ export interface FaultRates {
 export class DiskFaults {
   rates: FaultRates = {}
   /** Faults that happened, by name. */
-  readonly counts = { EIO: 0, ENOSPC: 0, misdirect: 0, rot: 0 }
+  readonly counts = { EIO: 0, ENOSPC: 0, EMFILE: 0, misdirect: 0, rot: 0 }
   readonly #prng: Prng
   readonly #plans: ((call: DiskCall) => DiskFault | null)[] = []
+  #shortage: ((call: DiskCall) => DiskFault | null) | null = null
 
   constructor(prng: Prng) {
     this.#prng = prng
@@ -62,9 +71,44 @@ export class DiskFaults {
     }
   }
 
+  /**
+   * Fails single calls with transient errors, and lists them in `failed`. Some begin an outage of
+   * several kinds of calls on some paths.
+   */
+  startShortages(nowMs: () => number, failed: string[]): void {
+    const prng = this.#prng
+    const rate = 0.005 * 30 ** prng.float()
+    let outage = { fault: 'ENOSPC' as DiskFault, kinds: [] as string[], path: '', endMs: 0 }
+    const decide = ({ kind, path }: DiskCall): DiskFault | null => {
+      if (nowMs() < outage.endMs && outage.kinds.includes(kind) && path.includes(outage.path))
+        return outage.fault
+      const { fault, kinds } = SHORTAGES[prng.below(2)] ?? SHORTAGES[0]
+      if (!kinds.some((one) => one === kind) || !prng.chance(rate)) return null
+      if (nowMs() >= outage.endMs && prng.chance(0.2)) {
+        outage = {
+          fault,
+          kinds: kinds.filter(() => prng.chance(0.7)),
+          path: OUTAGE_PATHS[prng.below(OUTAGE_PATHS.length)] ?? '',
+          endMs: nowMs() + OUTAGE_MS_MAX ** prng.float(),
+        }
+      }
+      return fault
+    }
+    this.#shortage = (call) => {
+      const fault = decide(call)
+      if (fault !== null) failed.push(`${fault} ${call.kind}`)
+      return fault
+    }
+  }
+
+  /** Ends the errors of `startShortages`. */
+  endShortages(): void {
+    this.#shortage = null
+  }
+
   /** Returns the fault to inject into `call`, or null. */
   faultFor(call: DiskCall): DiskFault | null {
-    const fault = this.#planned(call) ?? this.#randomFault(call)
+    const fault = this.#planned(call) ?? this.#shortage?.(call) ?? this.#randomFault(call)
     if (fault !== null) this.counts[fault]++
     return fault
   }

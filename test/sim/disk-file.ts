@@ -149,6 +149,7 @@ export class SimFile implements DiskFile {
   truncate(size: number): Promise<void> {
     return this.#run(async () => {
       this.#mustBeUsable()
+      this.#host.injectFault({ kind: 'truncate', path: this.path, at: 0, length: 0 }, 'truncate')
       this.#node.truncate(size)
       await this.#host.delay('entriesMs')
     })
@@ -207,7 +208,7 @@ export class SimFile implements DiskFile {
 
 /** Creates an OperatingError in the real disk's message format. */
 export const failure = (
-  kind: 'absent' | 'refused' | 'broken' | 'full' | 'corrupt',
+  kind: 'absent' | 'refused' | 'broken' | 'full' | 'retry' | 'corrupt',
   action: string,
   path: string,
   why: string,

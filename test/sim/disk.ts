@@ -301,6 +301,7 @@ export class SimDisk implements Disk, FileHost {
     const kind = call.kind === 'read' ? 'corrupt' : 'broken'
     if (fault === 'EIO') throw failure(kind, action, call.path, 'EIO')
     if (fault === 'ENOSPC') throw failure('full', action, call.path, 'ENOSPC')
+    if (fault === 'EMFILE') throw failure('retry', action, call.path, 'EMFILE')
     return fault === 'misdirect'
   }
 

@@ -7,11 +7,13 @@ import { Prng } from '../../../src/base/prng.ts'
 import { KiB, leaderEpoch, offset } from '../../../src/base/units.ts'
 import { Writer } from '../../../src/base/writer.ts'
 import type { PartitionLog } from '../../../src/log/partition/partition-log.ts'
+import { isTransient } from '../../../src/log/store/free-space.ts'
 import { encodeProducers } from '../../../src/log/state/producer-snapshot.ts'
 import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import { filler, joined, makeBatch } from '../batches.ts'
 import { LogFixture, MODES, Model, TINY, partition, settings } from '../fixture.ts'
+import { Shortages, type ShortageShape } from '../shortages.ts'
 import type { History, Item, Loss } from './history.ts'
 import { bytesOf, countUpTo, emptyHistory, match, stateAfter } from './history.ts'
 
@@ -24,6 +26,8 @@ class Replica {
   readonly #prng: Prng
   readonly #note: (event: string, detail?: string) => void
   readonly errors: unknown[] = []
+  /** Set while the disk has transient errors. An operation that gets one must change nothing. */
+  shortages: Shortages | undefined
   #history = emptyHistory()
   /** The history after the truncation, reset or removal in flight. */
   #next: History | null = null
@@ -43,20 +47,21 @@ class Replica {
     const log = h.store.get(partition(this.model.index))
     if (log === undefined) return
     const choice = this.#prng.below(100)
-    if (choice < 4) this.#watch(log.persist())
-    else if (choice < 8) this.#watch(log.flush())
+    if (choice < 4) this.#watch('persist', log.persist())
+    else if (choice < 8) this.#watch('flush', log.flush())
     else if (choice < 10) h.store.journal.seal()
     else if (this.#next !== null) return
     else if (choice < 13) log.roll()
     else if (choice < 25 || this.#history.items.length === 0) this.#startEpoch(log)
-    else if (choice < 33) this.#watch(this.#read(h, log))
+    else if (choice < 33) this.#watch('read', this.#read(h, log))
     else if (choice < 42) this.#truncate(log)
     else if (choice < 44 && this.#advancing === 0) this.#resetOrRemove(h, log)
     else if (choice < 46 && mayAdvance) this.#advance(log)
     else if (!h.store.pressed && !h.store.full) this.#append(log)
   }
 
-  #watch(work: Promise<unknown>): void {
+  #watch(name: string, work: Promise<unknown>): void {
+    if (this.shortages !== undefined) return this.shortages.watch(name, work)
     work.catch((error: unknown) => {
       const isExpected = error instanceof OperatingError && ['closed', 'full'].includes(error.kind)
       if (!isExpected) this.errors.push(error)
@@ -103,7 +108,7 @@ class Replica {
     const limits = { end: offset(end), maxBytes: 1, atLeastOne: true }
     const reading = h.reader(log).read(offset(base), limits)
     const read = await Promise.resolve(reading).catch((error: unknown) => {
-      if (isRevoked() || h.store.full) return null
+      if (isRevoked() || h.store.full || (this.shortages && isTransient(error))) return null
       throw new Error(`A read from ${base} failed`, { cause: error })
     })
     if (read === null) return
@@ -124,7 +129,15 @@ class Replica {
       history.logStart = Math.max(history.logStart, to)
       this.#advancing--
     })
-    this.#watch(done)
+    this.#watch('advance', done)
+    done.catch((error: unknown) => {
+      if (this.shortages === undefined || !isTransient(error) || --this.#advancing > 0) return
+      // A restart must find the start that the log goes on with.
+      for (const one of [this.#history, this.#next ?? history]) {
+        one.logStart = Math.max(one.logStart, log.logStart)
+        one.startAsked = log.logStart
+      }
+    })
   }
 
   #truncate(log: PartitionLog): void {
@@ -152,7 +165,9 @@ class Replica {
       const reopened = h.store.remove(log.identity).then(() => {
         this.#history = emptyHistory()
         if (h.store.stopped) throw new OperatingError('closed', 'The store is closing')
-        return h.store.open(log.identity, log.settings)
+        const open = (): Promise<PartitionLog> => h.store.open(log.identity, log.settings)
+        if (this.shortages === undefined) return open()
+        return h.store.retry(async () => void (await open())).then(open)
       })
       return this.#change(emptyHistory(), reopened)
     }
@@ -183,7 +198,10 @@ class Replica {
       if (log.heldEnd !== end || log.heldEpoch !== epoch) throw new Error('Held state is stale')
       this.#listen(log)
     })
-    this.#watch(done)
+    this.#watch('change', done)
+    done.catch((error: unknown) => {
+      if (this.shortages !== undefined && isTransient(error)) this.#next = null
+    })
   }
 
   #listen(log: PartitionLog): void {
@@ -235,14 +253,16 @@ class Replica {
 export async function runScenario(
   seed: number,
   note: (event: string, detail?: string) => void,
+  shape?: ShortageShape,
 ): Promise<void> {
   const prng = new Prng(seed)
   const scheduler = new Scheduler()
   const disk = new SimDisk(scheduler, prng.fork(), { direct: prng.chance(0.5), garbage: true })
   // The logs of every third seed commit to their segments between truncations.
   const large = seed % 3 === 0 && { largeCommitBytes: 1 + (seed % 200) }
-  const options = { ...TINY, stopFileThreshold: prng.chance(0.5) ? 0 : 256, ...large }
-  const runsFull = prng.chance(0.2)
+  const stopFileThreshold = prng.chance(0.5) ? 0 : 256
+  const options = { ...TINY, stopFileThreshold, ...large, isEncrypted: shape?.isEncrypted }
+  const runsFull = prng.chance(0.2) && shape === undefined
   const replicas = MODES.map((ackAfter, i) => {
     const segmentBytes = (prng.chance(0.5) ? 16 : 1024) * KiB
     return new Replica(new Model(i, settings({ ackAfter, segmentBytes, flushMs: 5 })), prng, note)
@@ -260,16 +280,23 @@ export async function runScenario(
     for (const replica of replicas) await replica.recover(h, ending)
     if (run === RUNS) return h.close()
     if (runsFull) disk.faults.rates = { writeEnospc: 0.03 }
+    const shortages = shape && new Shortages(h, disk, shape)
+    for (const replica of replicas) replica.shortages = shortages
     for (let left = prng.below(prng.chance(0.3) ? 15 : 200); left > 0; left--) {
       const replica = must(replicas[prng.below(replicas.length)], 'A replica')
       replica.act(h, !runsFull)
       if (prng.chance(0.3)) await scheduler.advance(prng.float() * (prng.chance(0.3) ? 20 : 2))
       if (h.store.full) await scheduler.advance(prng.below(700))
-      if (!runsFull && prng.chance(0.03)) await replica.checkLive(h)
+      if (!runsFull && shape === undefined && prng.chance(0.03)) await replica.checkLive(h)
     }
     disk.faults.rates = {}
     ending = must(ENDINGS[prng.below(ENDINGS.length)], 'An ending')
     note(ending)
+    if (shortages !== undefined && (ending === 'stop' || prng.chance(0.3))) {
+      await shortages.recover()
+      for (const replica of replicas) await replica.checkLive(h)
+    }
+    disk.faults.endShortages()
     if (ending === 'stop' && runsFull) await scheduler.advance(2_000)
     if (ending === 'stop') await h.close()
     await scheduler.advance(0)

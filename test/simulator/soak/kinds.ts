@@ -1,6 +1,7 @@
 // The simulations that a soak runs. A seed decides everything in each of them.
 import { asError } from '../../../src/base/errors.ts'
 import { simulateMembership } from '../../cluster/member/faults.ts'
+import { simulateShortages } from '../../log/shortage-scenario.ts'
 import { simulate as simulateRaft } from '../../raft/simulation.ts'
 import { SIMULATED } from '../../survival/simulated/events.ts'
 import '../../survival/simulated/preload.ts'
@@ -52,6 +53,7 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   },
   membership: throwing(simulateMembership),
   tier: throwing((seed) => simulateTier(seed, noChaosCounts())),
+  log: throwing(simulateShortages),
   raft: throwing(simulateRaft),
 }
 

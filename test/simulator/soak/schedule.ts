@@ -18,6 +18,7 @@ export const SHARES = {
   survival: 2,
   membership: 1,
   tier: 1,
+  log: 1,
   raft: 0.25,
 }
 /** A kind of simulation. */
