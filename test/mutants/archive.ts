@@ -211,4 +211,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#loop.failures === 0',
     'true',
   ),
+  'reset-loses-purge-offset': testedIn('log/disk-full')(
+    'a reset that empties a log at 9',
+    'log/partition/partition-log',
+    'if (isEmptied)',
+    'if (false)',
+  ),
 }

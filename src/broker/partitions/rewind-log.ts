@@ -21,7 +21,7 @@ export async function rewindLog(
   await log.compacting?.abort()
   // A deletion in flight may still move the start offsets.
   await log.withSegmentLock(() => Promise.resolve())
-  const { logStart, localStart, purgeOffset } = log
+  const { logStart, localStart } = log
   if (end < localStart) {
     const producers =
       logStart < end ? await deps.tier?.producersAt(log, end) : log.producersBelow(end)
@@ -29,7 +29,6 @@ export async function rewindLog(
       throw new OperatingError('retry', `Cannot rewind to offset ${end}: give this broker --store`)
     const lineage = cappedAt(log.state.lineage.entries(), end)
     await log.reset({ logStart: offset(Math.min(logStart, end)), base: end, lineage, producers })
-    await purgeOffset.reset(Math.min(purgeOffset.value, end))
   } else {
     await truncate(log, end).catch(async (error: unknown) => {
       if (isSole || !isDamage(error)) throw error
@@ -37,7 +36,6 @@ export async function rewindLog(
       await deps.incomplete.add([identity], 'lost')
       deps.telemetry.log('error', 'a replica is incomplete', { ...fields, reason: error.message })
       await log.reset({ logStart: offset(0), base: offset(0), lineage: [], producers: null })
-      await purgeOffset.reset(0)
     })
   }
   deps.telemetry.log('info', 'a replica was rewound', { ...fields, from, to: log.nextOffset })

@@ -131,6 +131,12 @@ export class PurgeOffset {
     if (to > this.#value || this.#file !== 'stored') await this.#save(Math.max(to, this.#value))
   }
 
+  /** The log is being emptied at `base`, which deletes the files. `reset` must follow. */
+  onEmptied(base: number): void {
+    this.#value = Math.min(this.#value, base)
+    this.#file = 'missing'
+  }
+
   /**
    * Durably replaces the offset of a log that has just been emptied, which deletes its files. Waits
    * for space, because until then a restart would find another offset than memory has.

@@ -563,6 +563,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** Runs a truncation while no compaction, deletion, checkpoint or group commit uses the log. */
   async #truncate(prepare: () => Promise<Truncation | null>): Promise<void> {
+    let isEmptied = false
     const run = async (): Promise<void> => {
       this.returnToJournal()
       const isCommitting = (): boolean =>
@@ -576,6 +577,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       }
       const truncation = await prepare()
       if (truncation === null) return
+      isEmptied = truncation.starts !== null
       try {
         await commitTruncation(this, truncation, () => this.#onTruncated(truncation))
       } catch (error) {
@@ -589,6 +591,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     try {
       await this.compacting?.abort()
       await this.withSegmentLock(() => this.#withPersistLock(run))
+      if (isEmptied) await this.purgeOffset.reset(this.purgeOffset.value)
     } finally {
       this.#truncations--
     }
@@ -608,6 +611,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (starts !== null || end < this.#persistedEnd) this.#persistedEnd = end
     if (starts === null) return
     this.#front.bounds.reset(starts)
+    this.purgeOffset.onEmptied(starts.local)
     bytes.restrict(0)
   }
 
