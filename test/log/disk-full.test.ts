@@ -311,3 +311,18 @@ it.each([
     expect(log.purgeOffset.value).toBe(Math.min(2, at))
   },
 )
+
+it('an encrypted segment is created although its first attempt could not be undone', async () => {
+  const scheduler = new Scheduler()
+  const disk = new SimDisk(scheduler, new Prng(1))
+  const options = { ...TINY, isEncrypted: true }
+  const harness = await LogFixture.open({ scheduler, disk }, [new Model(0, settings())], options)
+  disk.faults.failNth('write', 1, 'ENOSPC', '.seg')
+  disk.faults.failNth('entries', 1, 'ENOSPC', '.seg')
+  harness.append(0)
+  await expect(harness.run(harness.at(0).persist())).rejects.toMatchObject({ kind: 'full' })
+  await scheduler.advance(2_000)
+  expect(harness.failures).toEqual([])
+  await harness.run(harness.at(0).persist())
+  await harness.verify(0)
+})

@@ -26,6 +26,8 @@ export class EncryptedDisk implements Disk {
   readonly #buffers = new Buffers()
   /** The open files by path and key header. The header tells a file from its replacement. */
   readonly #open = new Map<string, { readonly log: ExtentLog; readonly handles: Set<DiskFile> }>()
+  /** Empty files that a failed creation could not remove. The next creation replaces them. */
+  readonly #leftovers = new Set<string>()
 
   constructor(disk: Disk, keys: FileKeys) {
     this.#disk = disk
@@ -36,7 +38,9 @@ export class EncryptedDisk implements Disk {
     const layout = layoutOf(path)
     if (layout === 'plain') return this.#disk.open(path, options)
     const { mode } = options
+    if (mode === 'create' && this.#leftovers.has(path)) await this.remove(path)
     let file = await this.#disk.open(path, { mode })
+    this.#leftovers.delete(path)
     if (layout === 'slotted') return slottedFile(file, this.#keys, this.#buffers)
     try {
       const head = new Uint8Array(KEY_HEADER_BYTES + 1)
@@ -58,7 +62,9 @@ export class EncryptedDisk implements Disk {
       return file
     } catch (error) {
       await file.close()
-      if (mode === 'create') await this.#disk.remove(path)
+      if (mode !== 'create') throw error
+      this.#leftovers.add(path)
+      await this.remove(path)
       throw error
     }
   }
@@ -90,11 +96,13 @@ export class EncryptedDisk implements Disk {
   }
 
   rename(from: string, to: string): Promise<void> {
+    this.#leftovers.delete(to)
     return this.#disk.rename(from, to)
   }
 
-  remove(path: string): Promise<void> {
-    return this.#disk.remove(path)
+  async remove(path: string): Promise<void> {
+    await this.#disk.remove(path)
+    this.#leftovers.delete(path)
   }
 
   makeDirectory(path: string, access?: 'private'): Promise<void> {
