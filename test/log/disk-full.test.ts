@@ -326,3 +326,18 @@ it('an encrypted segment is created although its first attempt could not be undo
   await harness.run(harness.at(0).persist())
   await harness.verify(0)
 })
+
+it('a journal outlasts a tip that it can neither write nor remove', async () => {
+  const harness = await LogFixture.fresh()
+  const { disk, scheduler, store } = harness
+  const makeRoom = disk.faults.fill('journal.tip')
+  disk.faults.failNth('entries', 1, 'EMFILE', 'journal.tip')
+  for (let i = 0; i < 30; i++) {
+    harness.append(0, { size: 9_000 })
+    await scheduler.advance(5)
+  }
+  makeRoom()
+  await scheduler.advance(2_000)
+  expect([disk.faults.counts.EMFILE, harness.failures]).toEqual([1, []])
+  expect(store.journal.full.length).toBeLessThan(2)
+})

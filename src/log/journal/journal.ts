@@ -21,6 +21,7 @@ import { OperatingError } from '../../base/errors.ts'
 import { KiB, MiB, alignUp } from '../../base/units.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { inRestoredDirectory } from '../store/directories.ts'
+import { isTransient } from '../store/free-space.ts'
 import type { Frame } from './journal-format.ts'
 import { FILE_HEADER_BYTES, FRAME_HEADER_BYTES, encodeFileHeader } from './journal-format.ts'
 import type { JournalTip } from './journal-tip.ts'
@@ -379,8 +380,7 @@ export class Journal {
       await markFree(file)
     } catch (error) {
       // Copy-on-write file systems need space even to overwrite. The checkpointer retries.
-      if (isFull(error)) throw error
-      this.#fail(error)
+      if (!isTransient(error)) this.#fail(error)
       throw error
     }
     this.#unsynced.delete(file)
