@@ -2,6 +2,7 @@
 // survive every shutdown, even if a power cut restores deleted segments.
 import { describe, expect, it } from 'vitest'
 import { offset } from '../../src/base/units.ts'
+import { readSpanning } from '../../src/log/truncation/spanning.ts'
 import type { SimDisk } from '../sim/disk.ts'
 import { makeBatch, makeMarker } from './batches.ts'
 import { LogFixture, TINY } from './fixture.ts'
@@ -68,6 +69,22 @@ async function transactionStartAfterRewind(bed: SimFixture): Promise<number | un
   const log = bed.at(0)
   await bed.run(log.truncate(offset(1), log.epoch))
   return log.state.producers.openTransaction(1)?.transactionStart
+}
+
+/** A transaction spans three segments, and memory has forgotten it. The seals are under way. */
+async function committed(): Promise<SimFixture> {
+  const bed = await LogFixture.fresh({ options: { openFilesMax: 1 } })
+  const log = bed.at(0)
+  bed.startEpoch(0)
+  const producer = { base: 0, producerId: 1, producerEpoch: 0 }
+  const first = makeBatch({ ...producer, attributes: 0x10, sequence: 0 })
+  const marker = makeMarker({ ...producer, commit: true, coordinatorEpoch: 0 })
+  for (const batch of [first, makeBatch({ base: 0 }), marker]) {
+    log.append(batch, bed.clock.wallMs())
+    log.roll()
+  }
+  expect(log.state.producers.firstUnstable(log.nextOffset)).toBe(null)
+  return bed
 }
 
 describe('a log with an archived prefix', () => {
@@ -140,6 +157,29 @@ describe('a log with an archived prefix', () => {
     const bed = await afterFailedDrop(false)
     // A log that closes during the sync of its new start takes the old seed back.
     bed.store.ledger.update(bed.at(0).identity, { seed: null })
+    expect(await transactionStartAfterRewind(bed)).toBe(0)
+  })
+
+  it('finds a committed transaction behind a segment whose seal is late', async () => {
+    const bed = await committed()
+    const free = bed.disk.faults.fill(bed.at(0).segments[0]?.path ?? '')
+    await bed.settle()
+    free()
+    await bed.scheduler.advance(100)
+    const read = () => bed.run(readSpanning(bed.at(0), offset(1)))
+    // A failure is repeated, but an empty answer would count.
+    const spans = await read().catch(() => bed.scheduler.advance(2_000).then(read))
+    expect(spans).toMatchObject([{ producerId: 1, firstOffset: 0 }])
+  })
+
+  it('keeps a committed transaction at its local start if a drop lacks a descriptor', async () => {
+    const bed = await committed()
+    const log = bed.at(0)
+    await bed.run(log.persist())
+    bed.disk.faults.failNth('open', 1, 'EMFILE', '.seg')
+    const drop = (): Promise<void> => log.dropArchivedBelow(offset(1))
+    await bed.run(drop().catch(drop))
+    expect([bed.disk.faults.counts.EMFILE, log.localStart]).toEqual([1, 1])
     expect(await transactionStartAfterRewind(bed)).toBe(0)
   })
 

@@ -217,4 +217,16 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (isEmptied)',
     'if (false)',
   ),
+  'late-seal-hides-transaction': testedIn('log/archived-prefix')(
+    'finds a committed transaction',
+    'log/truncation/spanning',
+    'previous?.sealed === null',
+    'false',
+  ),
+  'shortage-hides-transaction': testedIn('log/archived-prefix')(
+    'keeps a committed transaction at its local start if a drop lacks',
+    'log/truncation/spanning',
+    'isTransient(error)',
+    'false',
+  ),
 }

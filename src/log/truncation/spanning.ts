@@ -5,6 +5,7 @@ import type { Offset } from '../../base/units.ts'
 import type { TransactionalLog } from '../partition/transactions.ts'
 import type { TransactionSpan } from '../state/open-transactions.ts'
 import type { Producers } from '../state/producers.ts'
+import { isTransient } from '../store/free-space.ts'
 import type { LogHost, LogSettings, PartitionIdentity } from '../store/log-host.ts'
 import { segmentPrefix } from './segment-prefix.ts'
 import { seededProducers } from './truncation.ts'
@@ -20,7 +21,10 @@ export interface SpannedLog extends TransactionalLog {
 export const maySpan = ({ logStart, settings, state }: SpannedLog, at: Offset): boolean =>
   logStart < at && settings.compaction === null && state.producers.hasMarkers
 
-/** Returns the transactions that span the local offset `at`, or none if a file is unreadable. */
+/**
+ * Returns the transactions that span the local offset `at`, or none if a file is unreadable. Throws
+ * transient errors, because callers store the answer.
+ */
 export async function readSpanning(log: SpannedLog, at: Offset): Promise<TransactionSpan[]> {
   const { host, state, segments } = log
   const { limits } = state.producers
@@ -31,6 +35,7 @@ export async function readSpanning(log: SpannedLog, at: Offset): Promise<Transac
     (await previous?.sealed?.producers(limits)) ??
     seededProducers(state, host.ledger.get(log.identity).seed, segment.base)
   try {
+    if (previous?.sealed === null) await previous.seal()
     const producers =
       at === segment.base
         ? await load()
@@ -38,6 +43,7 @@ export async function readSpanning(log: SpannedLog, at: Offset): Promise<Transac
             .producers
     return producers.parts.open.spans.filter(({ markerOffset }) => markerOffset < 0)
   } catch (error) {
+    if (isTransient(error)) throw error
     if (error instanceof OperatingError || isDamage(error)) return []
     throw error
   }
