@@ -341,3 +341,19 @@ it('a journal outlasts a tip that it can neither write nor remove', async () => 
   expect([disk.faults.counts.EMFILE, harness.failures]).toEqual([1, []])
   expect(store.journal.full.length).toBeLessThan(2)
 })
+
+it('a log that leaves memory mode waits for a truncation that holds no lock', async () => {
+  const harness = await LogFixture.fresh({ settings: [{ ackAfter: 'memory' }] })
+  const log = harness.at(0)
+  for (let i = 0; i < 2; i++) harness.append(0)
+  await harness.run(log.persist())
+  let attempts = 0
+  const persist = log.persist.bind(log)
+  log.persist = () => (++attempts > 5_000 ? new Promise(() => undefined) : persist())
+  log.compacting = { abort: () => new Promise((resolve) => harness.clock.after(100, resolve)) }
+  const truncation = log.truncate(offset(1), log.epoch)
+  log.configure(settings())
+  await harness.run(truncation)
+  await harness.scheduler.advance(1_000)
+  expect(log.settings.ackAfter).toBe('fsync')
+})

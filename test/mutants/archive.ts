@@ -229,4 +229,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'isTransient(error)',
     'false',
   ),
+  'join-spins-on-truncation': testedIn('log/disk-full')(
+    'a log that leaves memory mode waits',
+    'log/partition/partition-log',
+    'if (this.isTruncating) await sleep',
+    'if (false) await sleep',
+  ),
 }

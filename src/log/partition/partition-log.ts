@@ -13,6 +13,8 @@ import { OperatingError, asError, isClosed, isDamage } from '../../base/errors.t
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
+import { sleep } from '../../flow/backoff.ts'
+import { RETRY_MS } from '../../flow/retry-policies.ts'
 import * as header from '../../record/header.ts'
 import { PurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
 import type { Journal, JournalOwner } from '../journal/journal.ts'
@@ -243,6 +245,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   async #joinJournal(): Promise<void> {
     while (this.#pendingSettings !== null && !this.#closed) {
       if (this.isTruncating) await this.#changing
+      // A truncation also waits outside the lock, for a compaction or for space.
+      if (this.isTruncating) await sleep(this.host.clock, RETRY_MS.start)
       await this.host.retry(() => this.persist(), this)
       const { bytes } = this.active
       const from = bytes.synced

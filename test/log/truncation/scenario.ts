@@ -33,6 +33,8 @@ class Replica {
   #next: History | null = null
   #epoch = 0
   #advancing = 0
+  /** The index of the weakest `ackAfter` around the changes since the last restart. */
+  #weakest = -1
   /** Counts changes, so that a read knows whether its offsets may have been truncated. */
   #cuts: number[] = []
 
@@ -46,6 +48,11 @@ class Replica {
   act(h: LogFixture, mayAdvance: boolean): void {
     const log = h.store.get(partition(this.model.index))
     if (log === undefined) return
+    if (this.shortages !== undefined && this.#next === null && this.#prng.chance(0.03)) {
+      const level = this.#prng.below(MODES.length)
+      this.#weakest = Math.max(this.#weakest, level, MODES.indexOf(this.model.settings.ackAfter))
+      h.configure(this.model, must(MODES[level], 'A mode'))
+    }
     const choice = this.#prng.below(100)
     if (choice < 4) this.#watch('persist', log.persist())
     else if (choice < 8) this.#watch('flush', log.flush())
@@ -165,7 +172,7 @@ class Replica {
       const reopened = h.store.remove(log.identity).then(() => {
         this.#history = emptyHistory()
         if (h.store.stopped) throw new OperatingError('closed', 'The store is closing')
-        const open = (): Promise<PartitionLog> => h.store.open(log.identity, log.settings)
+        const open = (): Promise<PartitionLog> => h.store.open(log.identity, this.model.settings)
         if (this.shortages === undefined) return open()
         return h.store.retry(async () => void (await open())).then(open)
       })
@@ -226,7 +233,10 @@ class Replica {
       memory: { stop: 'nothing', kill: 'held', 'power cut': 'unsynced' },
     } as const
     if (this.#next !== null) this.#note('interrupted')
-    this.#history = await this.#match(h, losses[this.model.settings.ackAfter][ending])
+    const level = MODES[this.#weakest] ?? this.model.settings.ackAfter
+    this.#history = await this.#match(h, losses[level][ending])
+    this.#weakest = -1
+    this.model.mayBeTorn = false
     this.#next = null
     this.#advancing = 0
     this.#listen(h.at(this.model.index))
