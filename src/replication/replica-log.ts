@@ -13,6 +13,7 @@ import type { Continuity } from '../log/segment/batch-check.ts'
 import type { TransactionSpan } from '../log/state/open-transactions.ts'
 import { isTransient } from '../log/store/free-space.ts'
 import { maySpan, readSpanning } from '../log/truncation/spanning.ts'
+import { resetFreesSpace } from '../log/truncation/truncation.ts'
 import { buildBatch } from '../record/builder.ts'
 import { endTransactionMarker } from '../record/control.ts'
 import * as header from '../record/header.ts'
@@ -348,7 +349,7 @@ export class ReplicaLog implements CoreLog {
     const seeding = (this.#seeding = begin && new AbortController())
     const empty = async (): Promise<void> => {
       const reset = (): Promise<void> => this.#reset(owned)
-      await (this.#log.segments.length > 1 ? this.#host.store.makingRoom(reset) : reset())
+      await (resetFreesSpace(this.#log) ? this.#host.store.makingRoom(reset) : reset())
       // Any purge offset is true of an empty log, so a crash between the two steps does no harm.
       await this.#log.purgeOffset.reset(to.purgedTo)
     }

@@ -62,6 +62,10 @@ export interface Truncation {
   readonly starts: LogStarts | null
 }
 
+/** Whether a reset deletes enough to deserve the ballast. */
+export const resetFreesSpace = ({ segments }: Pick<TruncatedLog, 'segments'>): boolean =>
+  segments.length > 1 || must(segments[0], 'A log has a segment').readableFromFile >= BALLAST_BYTES
+
 /** Prepares to empty the log. Throws FormatError if the producer snapshot is invalid. */
 export function prepareReset(log: TruncatedLog, reset: LogReset): Truncation {
   const { logStart, base } = reset
@@ -181,9 +185,8 @@ export async function commitTruncation(
   const { host, identity, state, segments } = log
   const { ledger } = host
   const save = (): Promise<void> => ledger.save()
-  const isLarge = must(segments[0], 'A log has a segment').readableFromFile >= BALLAST_BYTES
   const freesSegment =
-    active !== null && (active.index < segments.length - 1 || (starts !== null && isLarge))
+    starts === null ? active !== null && active.index < segments.length - 1 : resetFreesSpace(log)
   try {
     ledger.update(identity, { ...entry, generation: ledger.get(identity).generation + 1 })
     await host.retry(freesSegment ? () => host.makingRoom(save) : save, log)

@@ -133,6 +133,30 @@ export const FULL_FOLLOWERS: Scenarios = {
     },
   ),
 
+  'A follower that has no byte left drops a sole segment that retention has overtaken': scenario(
+    { ...RESERVED, settings: { ...RESERVED.settings, 'log.segment.bytes': String(3 << 20) } },
+    async (it, cluster) => {
+      const writeLarge = async (count: number): Promise<void> => {
+        for (let i = 0; i < count; i++) await it.produce('x'.repeat(500_000))
+      }
+      await writeLarge(5)
+      await cluster.sleep(3000)
+      const { disk, files } = cluster.machine(4)
+      const path = files.last(/\.seg$/)
+      // The connections must time out, or they would deliver the records later.
+      cluster.isolate([4])
+      await cluster.sleep(60_000)
+      await writeLarge(9)
+      await alter(cluster, it.topic.name, { 'retention.bytes': '4000' })
+      await cluster.until(() => (it.replica(1)?.log.logStart ?? 0) > 5)
+      assert.ok(disk.has(path))
+      disk.leaveFree(0)
+      await cluster.sleep(3000)
+      cluster.heal()
+      await cluster.until(() => !disk.has(path), 20_000)
+    },
+  ),
+
   'Retention frees a full follower without which the epoch cannot open': scenario(
     { ...OPTIONS, replicas: [1, 2] },
     async (it, cluster) => {
