@@ -2,6 +2,7 @@
 // yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
 import type { Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
+import { rewindsOf } from '../../cluster/rewinds.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -58,7 +59,9 @@ export class Maintenance {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
-        if (entry !== null) await this.#partitions.replica(entry, index)
+        const opening = entry && this.#partitions.replica(entry, index)
+        // A rewind may wait for the space that only retention can free.
+        if (rewindsOf(this.#partitions.image(), topic.id, index).length === 0) await opening
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }

@@ -1,9 +1,10 @@
 // Rewinds under crashes, absent replicas and failing stores. REWIND_SEEDS sets the number of seeds.
 import { expect, test } from 'vitest'
 import { must } from '../../../src/base/assert.ts'
+import { SimCluster } from '../../simulator/cluster.ts'
 import { encodeBatch } from '../../simulator/records.ts'
 import { restoreMachine } from '../../simulator/restored.ts'
-import { EVICTED, LOCAL, Fixture, TIERED, alter } from './rewind-fixture.ts'
+import { EVICTED, LOCAL, Fixture, TIERED, alter, takeBack } from './rewind-fixture.ts'
 
 const SEEDS = Array.from({ length: Number(process.env['REWIND_SEEDS'] ?? 4) }, (_, at) => at + 1)
 
@@ -201,3 +202,40 @@ test.each(SEEDS)(
     })
   },
 )
+
+test('A rewind that waits for space does not keep retention from freeing it', () => {
+  const settings = {
+    'log.segment.bytes': '4000',
+    'log.retention.check.interval.ms': '500',
+    'disk.reserve.bytes': String(16 << 20),
+  }
+  return SimCluster.run({ brokers: 4, settings }, async (c) => {
+    const machine = c.machine(4)
+    const mirrored = await c.client.createTopic('orders', { replicas: [[4]] })
+    const configs = { 'retention.ms': '20000' }
+    const old = await c.client.createTopic('old', { replicas: [[4]], configs })
+    for (const topic of [mirrored, old])
+      for (let i = 0; i < 10; i++)
+        await c.client.produce(topic, ['x'.repeat(topic === old ? 3000 : 1)])
+    await c.sleep(3000)
+    await machine.stop()
+    await takeBack(c, 'orders', 5)
+    // Another program fills the disk while the broker opens its logs.
+    let isFilling = false
+    const endMs = c.nowMs + 5000
+    machine.disk.faults.plan(({ path }) => {
+      isFilling ||= path.includes(mirrored.topicId) && path.endsWith('.seg')
+      if (isFilling && path.includes('ledger') && c.nowMs < endMs) machine.disk.leaveFree(0)
+      return null
+    })
+    await machine.start()
+    const segments = (): number => machine.files.list(old.topicId, /\.seg$/).length
+    await c.sleep(6000)
+    expect(c.logged('truncation delayed')).toHaveLength(1)
+    expect(c.logged('a replica was rewound')).toEqual([])
+    expect(segments()).toBeGreaterThan(8)
+    await c.until(() => segments() <= 1, 60_000)
+    expect(c.logged('a replica was rewound')).toEqual([])
+    await c.until(() => c.logged('a replica was rewound').length > 0)
+  })
+})
