@@ -94,7 +94,7 @@ export async function runScenario(
   }
   const journal = { ...options.journal, fileBytes: options.journal.fileBytes * KIB }
   const large = shape.skipsJournal === true && { largeCommitBytes: 1 + prng.below(600) }
-  const sized = { ...options, journal, ...large, isEncrypted: shape.shortages?.isEncrypted }
+  const sized = { ...options, journal, ...large, ...shape.shortages?.options }
   const modes = 2 + prng.below(3)
   const models = Array.from({ length: modes }, (_, i) => {
     const ackAfter = prng.chance(0.6) ? 'fsync' : (MODES[prng.below(3)] ?? 'fsync')
@@ -221,7 +221,11 @@ async function act(
 }
 
 /** Drops sealed, acknowledged segments except the newest, as if they were archived. */
-async function dropArchived(model: Model, log: PartitionLog, counts: ScenarioCounts): Promise<void> {
+async function dropArchived(
+  model: Model,
+  log: PartitionLog,
+  counts: ScenarioCounts,
+): Promise<void> {
   const acked = log.segments.filter(({ sealed, end }) => sealed !== null && end <= model.acked)
   const to = acked.at(-1)?.base ?? 0
   if (to <= log.localStart) return

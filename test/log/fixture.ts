@@ -22,6 +22,11 @@ import { encrypted, encryptsFixtures } from './encrypted/support.ts'
 
 const KIB = 1024
 
+/** The options of a store, and whether its disk is encrypted in any case. */
+export interface FixtureOptions extends LogStoreOptions {
+  readonly isEncrypted?: boolean
+}
+
 /** Small sizes, so that tests reach every limit quickly. */
 export const TINY: LogStoreOptions = {
   cacheBytes: 1024 * KIB,
@@ -170,7 +175,7 @@ export class LogFixture {
   static async open(
     at: { readonly scheduler: Scheduler; readonly disk: Disk } & Omit<PreviousRun, 'clean'>,
     models: Model[],
-    options: LogStoreOptions & { readonly isEncrypted?: boolean | undefined } = TINY,
+    options: FixtureOptions = TINY,
     clean = false,
     left: readonly number[] = [],
   ): Promise<LogFixture> {

@@ -3,7 +3,7 @@ import { asError, isClosed } from '../../src/base/errors.ts'
 import { loadLogStart } from '../../src/log/partition/log-start.ts'
 import { isTransient } from '../../src/log/store/free-space.ts'
 import type { SimDisk } from '../sim/disk.ts'
-import type { LogFixture } from './fixture.ts'
+import type { FixtureOptions, LogFixture } from './fixture.ts'
 
 /** A store that starts more background work in one instant is in an endless loop of promises. */
 const WORK_AT_ONCE_MAX = 5_000
@@ -12,7 +12,7 @@ const RECOVERY_MS = 10_000
 
 /** Asks a scenario for transient errors. */
 export interface ShortageShape {
-  readonly isEncrypted: boolean
+  readonly options: Partial<FixtureOptions>
   /** Receives the error and the kind of each call that fails. */
   readonly failed: string[]
 }

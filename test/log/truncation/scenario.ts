@@ -271,7 +271,7 @@ export async function runScenario(
   // The logs of every third seed commit to their segments between truncations.
   const large = seed % 3 === 0 && { largeCommitBytes: 1 + (seed % 200) }
   const stopFileThreshold = prng.chance(0.5) ? 0 : 256
-  const options = { ...TINY, stopFileThreshold, ...large, isEncrypted: shape?.isEncrypted }
+  const options = { ...TINY, stopFileThreshold, ...large, ...shape?.options }
   const runsFull = prng.chance(0.2) && shape === undefined
   const replicas = MODES.map((ackAfter, i) => {
     const segmentBytes = (prng.chance(0.5) ? 16 : 1024) * KiB
