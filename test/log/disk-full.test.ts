@@ -321,6 +321,10 @@ it('an encrypted segment is created although its first attempt could not be undo
   disk.faults.failNth('entries', 1, 'ENOSPC', '.seg')
   harness.append(0)
   await expect(harness.run(harness.at(0).persist())).rejects.toMatchObject({ kind: 'full' })
+  // A truncation opens the files that it finds.
+  await (
+    await harness.run(harness.store.disk.open(harness.at(0).active.path, { mode: 'write' }))
+  ).close()
   await scheduler.advance(2_000)
   expect(harness.failures).toEqual([])
   await harness.run(harness.at(0).persist())

@@ -40,7 +40,6 @@ export class EncryptedDisk implements Disk {
     const { mode } = options
     if (mode === 'create' && this.#leftovers.has(path)) await this.remove(path)
     let file = await this.#disk.open(path, { mode })
-    this.#leftovers.delete(path)
     if (layout === 'slotted') return slottedFile(file, this.#keys, this.#buffers)
     try {
       const head = new Uint8Array(KEY_HEADER_BYTES + 1)
