@@ -291,26 +291,23 @@ it.each([
   ['reset', 0],
   ['reset', 9],
   ['truncation', 1],
-])(
-  'a %s that empties a log at %i leaves the purge offset that a restart finds',
-  async (how, at) => {
-    const harness = await LogFixture.fresh()
-    const [log, base] = [harness.at(0), offset(at)]
-    for (let i = 0; i < 4; i++) {
-      harness.append(0)
-      log.roll()
-    }
-    await harness.run(log.persist())
-    await harness.run(log.purgeOffset.raise(2))
-    await harness.run(log.dropArchivedBelow(offset(3)))
-    const reset = { logStart: offset(0), base, lineage: [], producers: null }
-    await harness.run(how === 'reset' ? log.reset(reset) : log.truncate(base, log.epoch))
-    const { scheduler, disk, models } = harness
-    const again = await LogFixture.open({ scheduler, disk: disk.copy() }, models)
-    expect(again.at(0).purgeOffset.value).toBe(log.purgeOffset.value)
-    expect(log.purgeOffset.value).toBe(Math.min(2, at))
-  },
-)
+])('a log that is emptied by a %s at %i stores its purge offset', async (how, at) => {
+  const harness = await LogFixture.fresh()
+  const [log, base] = [harness.at(0), offset(at)]
+  for (let i = 0; i < 4; i++) {
+    harness.append(0)
+    log.roll()
+  }
+  await harness.run(log.persist())
+  await harness.run(log.purgeOffset.raise(2))
+  await harness.run(log.dropArchivedBelow(offset(3)))
+  const reset = { logStart: offset(0), base, lineage: [], producers: null }
+  await harness.run(how === 'reset' ? log.reset(reset) : log.truncate(base, log.epoch))
+  const { scheduler, disk, models } = harness
+  const again = await LogFixture.open({ scheduler, disk: disk.copy() }, models)
+  expect(again.at(0).purgeOffset.value).toBe(log.purgeOffset.value)
+  expect(log.purgeOffset.value).toBe(Math.min(2, at))
+})
 
 it('an encrypted segment is created although its first attempt could not be undone', async () => {
   const scheduler = new Scheduler()

@@ -212,7 +212,7 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'true',
   ),
   'reset-loses-purge-offset': testedIn('log/disk-full')(
-    'a reset that empties a log at 9',
+    'a log that is emptied',
     'log/partition/partition-log',
     'if (isEmptied)',
     'if (false)',
