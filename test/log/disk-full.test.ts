@@ -1,6 +1,6 @@
 // Tests the journal on a full disk. The stalled turn is neither acknowledged nor lost, and it
 // completes automatically once space is available.
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { OperatingError, asError } from '../../src/base/errors.ts'
 import { Prng } from '../../src/base/prng.ts'
@@ -201,16 +201,10 @@ it.each(['twin', 'sync'])('a log start whose %s fails hides no later records', a
   const [log, model] = [harness.at(0), must(harness.models[0], 'model')]
   for (let i = 0; i < 8; i++) harness.append(0)
   await harness.run(log.persist())
-  const shortage = new OperatingError('retry', 'EMFILE')
-  const open = disk.open.bind(disk)
-  if (step === 'sync') vi.spyOn(disk, 'syncDirectory').mockRejectedValueOnce(shortage)
-  else {
-    vi.spyOn(disk, 'open').mockImplementation((path, options) =>
-      path.endsWith('log-start.copy.new') ? Promise.reject(shortage) : open(path, options),
-    )
-  }
+  if (step === 'sync') disk.faults.failNth('syncDirectory', 1, 'EMFILE')
+  else disk.faults.failNth('open', 1, 'EMFILE', 'log-start.copy.new')
   await harness.run(log.advanceLogStart(offset(6)).catch(asError))
-  vi.restoreAllMocks()
+  expect(disk.faults.counts.EMFILE).toBe(1)
   await harness.run(log.truncate(offset(2), log.epoch))
   model.cutTo(2)
   harness.append(0)
@@ -272,9 +266,9 @@ it('a checkpoint that fails behind a full journal pauses before its next attempt
   log.persist = () => (++attempts > 5_000 ? new Promise(() => undefined) : persist())
   const makeRoom = harness.disk.faults.fill('topics/')
   // The last file needs a spare that was prepared while another one was released.
-  vi.spyOn(store.journal, 'backlogged', 'get').mockImplementation(
-    () => store.journal.full.length >= TINY.journal.filesMax - 1,
-  )
+  Object.defineProperty(store.journal, 'backlogged', {
+    get: () => store.journal.full.length >= TINY.journal.filesMax - 1,
+  })
   for (let i = 0; i < 30; i++) {
     harness.append(0, { size: 9_000 })
     await scheduler.advance(5)
