@@ -168,9 +168,7 @@ export class Replica implements ConnectedEndpoint, LogListener {
     if (placement.epoch !== this.placement.epoch) this.#replicaLog.interrupt()
     this.placement = placement
     this.log.isShared = !hasOneReplica(placement)
-    if (this.log.isShared) {
-      this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
-    }
+    this.host.incomplete.lowerLevel(this.identity.topicId, this.log.settings.ackAfter)
     events.assign(this.core, placement)
     if (declinedStreams && !this.#declinesStreams) events.connect(this.core, placement.leader)
     this.#update()

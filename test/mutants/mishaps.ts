@@ -195,6 +195,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'replication/epoch-monitor',
     'core.state.isBusy && !isLossy',
   ),
+  'sole-replica-forgets-its-level': testedIn('simulator/regressions')(
+    'A sole replica that loses power on its way',
+    'replication/replica',
+    'this.host.incomplete.lowerLevel(',
+    'if (this.log.isShared) this.host.incomplete.lowerLevel(',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

@@ -9,6 +9,7 @@ import { Api, fetchBody } from '../broker/requests.ts'
 import { scenario } from '../replication/scenario.ts'
 import type { Scenario } from '../replication/scenario.ts'
 import { succeeded } from './client.ts'
+import { alter } from './directed/support.ts'
 import { encodeBatch } from './records.ts'
 
 const UNFLUSHED = { 'ack.after': 'memory', 'flush.ms': '600000' }
@@ -289,3 +290,20 @@ test.each(['0', '1000'])(
       expect(responses[0]?.partitions[0]?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     })(),
 )
+
+test('A sole replica that loses power on its way to fsync opens, and warns of a loss', async () => {
+  for (let seed = 1; seed <= 16; seed++) {
+    await scenario({ seed, brokers: 1, replicas: [1], configs: UNFLUSHED }, async (it, cluster) => {
+      for (let i = 0; i < 60; i++) await cluster.client.produce(it.topic, ['x'.repeat(20_000)])
+      await alter(cluster, it.topic.name, { 'ack.after': 'fsync' })
+      await cluster.sleep((seed % 5) * 0.3)
+      cluster.machine(1).powerCut()
+      await cluster.machine(1).start()
+      await cluster.sleep(5000)
+      expect(cluster.logged('quarantined')).toEqual([])
+      const isWhole = it.replica(1)?.log.nextOffset === 60
+      expect(isWhole || cluster.logged('records may be lost').length > 0).toBe(true)
+      await it.produce('b')
+    })()
+  }
+})

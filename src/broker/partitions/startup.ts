@@ -114,17 +114,15 @@ export class RestartMarks {
 
   /** Durably records the marks together with this start. Call it after log recovery. */
   async save(registry: DamageRegistry): Promise<void> {
-    const { settings, telemetry } = this.#deps
+    const { telemetry } = this.#deps
     const { incomplete } = this
     const damage = this.#damage
     const marks: [PartitionIdentity, Mark][] = []
     const held = knowsOnlyItself(this.#deps) && incomplete.size === 0 ? [] : this.#held()
     for (const { identity, topic, partition } of held) {
-      const levels = [settings.topic(topic.configs).ackAfter, incomplete.levelOf(topic.id)]
       const isShared = holdersOf(partition).length > 1
       // A sole replica continues after a crash with what it has, as its `ack.after` allows.
-      const isLost =
-        levels.some((level) => canLose(damage, level)) && (isShared || damage === 'disk')
+      const isLost = this.#mayHaveLost(topic) && (isShared || damage === 'disk')
       // A new metadata log cannot vouch for the age of the disk.
       const fallback = this.#isLogRebuilt && isShared ? 'unproven' : undefined
       const mark = isLost ? 'lost' : (incomplete.markOf(identity) ?? fallback)
@@ -143,16 +141,22 @@ export class RestartMarks {
     }
   }
 
+  /** Whether the last stop may have taken records, by the topic's setting or an earlier one. */
+  #mayHaveLost({ id, configs }: TopicImage): boolean {
+    const levels = [this.#deps.settings.topic(configs).ackAfter, this.incomplete.levelOf(id)]
+    return levels.some((level) => canLose(this.#damage, level))
+  }
+
   /** A sole replica cannot tell whether the records that a crash has taken were acknowledged. */
   #warnOfReuse(): void {
     const { image, settings, telemetry } = this.#deps
     if (this.#damage === 'none' || this.#damage === 'disk') return
     const topics: string[] = []
-    for (const { id, name, configs, partitions } of image.allTopics()) {
-      if (!this.#torn.has(id) && !canLose(this.#damage, settings.topic(configs).ackAfter)) continue
+    for (const topic of image.allTopics()) {
+      if (!this.#torn.has(topic.id) && !this.#mayHaveLost(topic)) continue
       const isSole = (partition: PartitionImage): boolean =>
         isSoleReplica(partition, settings.broker.nodeId)
-      if ([...partitions.values()].some(isSole)) topics.push(name)
+      if ([...topic.partitions.values()].some(isSole)) topics.push(topic.name)
     }
     if (topics.length === 0) return
     telemetry.log('warn', 'acknowledged records may be lost, and their offsets used again', {
