@@ -125,11 +125,11 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'teller?.id !== member.peers.selfId',
     'true',
   ),
-  'overlapping-routes-are-silent': testedIn('services/diskless/clients')(
-    'a broker warns if a producer',
+  'risk-of-stand-ins-is-silent': testedIn('services/diskless/clients')(
+    'a broker warns of a producer',
     'services/diskless/broker/clients/route-order',
-    'older[0]?.[1].hinted ?? null',
-    'null',
+    'if (route.mayReturn) this.#warn(sender)',
+    '',
   ),
   'order-blames-store-for-pause': testedIn('services/diskless/faults')(
     'a broker does not blame the store',

@@ -45,27 +45,20 @@ test('a restarted broker gives a client the same route as the others', () =>
     expect(await leaders()).toEqual([LEADER, LEADER, LEADER])
   }))
 
-test('a broker warns if a producer without idempotence has batches on two routes', () =>
+test('a broker warns of a producer that has a zone hint but no idempotence', () =>
   withFixture({}, async (site) => {
-    const { cluster, topic } = site
+    const { cluster, client, topic } = site
     const near = clientNear(site, STAND_IN)
-    const warnings = (): unknown[] => cluster.logged('a producer may have lost its order')
-    site.beforePut = () => cluster.sleep(500)
-    await Promise.all(['a', 'b'].map((value) => near.produceTo(STAND_IN, topic, [value])))
+    const warnings = (): unknown[] => cluster.logged('a producer can lose its order')
+    await client.produce(topic, ['a'])
     expect(warnings()).toEqual([])
-    site.beforePut = () => cluster.sleep(1500)
-    const first = near.produceTo(STAND_IN, topic, ['c'])
-    await cluster.sleep(400)
-    site.beforePut = () => undefined
-    // The client gets the real leader, in a newer version of the metadata.
-    await clientNear(site, STAND_IN).call(LEADER, Api.deleteRecords, 2, {
-      topics: [],
-      timeoutMs: 1,
-    })
-    await cluster.machine(3).stop()
-    await Promise.all([first, near.produceTo(LEADER, topic, ['d'])])
-    expect(await valuesOf(site)).toEqual(['a', 'b', 'c', 'd'])
+    // No broker sees it when outdated metadata reorders its batches, so the first one counts.
+    for (const value of ['b', 'c']) await near.produceTo(STAND_IN, topic, [value])
     expect(warnings()).toHaveLength(1)
+    await cluster.sleep(120_000)
+    await near.produceTo(STAND_IN, topic, ['d'])
+    expect(warnings()).toHaveLength(1)
+    expect(await valuesOf(site)).toEqual(['a', 'b', 'c', 'd'])
   }))
 
 test('a partition without a quorum delays no producer of another one in the same pack', () => {

@@ -11,7 +11,7 @@
 //    with a newer stamp. It gets NOT_LEADER_OR_FOLLOWER, as on an ordinary topic.
 //
 // A stand-in changes without a new epoch, so outdated metadata can lead a client back to its former
-// route. No broker can tell those batches from earlier ones, so it warns when such routes overlap.
+// route. No broker can tell those batches from earlier ones, so it warns of every such producer.
 import { assert } from '../../../../base/assert.ts'
 import { Cache } from '../../../../base/collections/cache.ts'
 import { crc32cRange } from '../../../../base/crc32c.ts'
@@ -37,6 +37,8 @@ import { PlaceholderQueue } from './placeholder-queue.ts'
 const DRAIN_MS = 2_000
 /** The pairs of client and partition that a broker remembers. */
 const FLOWS_MAX = 100_000
+/** Each producer is named once a day. */
+const WARNINGS = { windowMs: 86_400_000, linesMax: 1000, senderLinesMax: 100 }
 
 const encoder = new TextEncoder()
 /** The latest result of `clientOf` for each connection. */
@@ -74,8 +76,6 @@ interface Flow {
 }
 
 interface Pending extends Pick<BucketWrite, 'deadlineMs' | 'requester'>, Pick<Ticket, 'stamp'> {
-  /** The id of a client with a zone hint, or null. */
-  readonly hinted: string | null
   /** Set once another broker has stopped waiting for it. Their stamps may be equal. */
   isOvertaken?: true
 }
@@ -110,7 +110,7 @@ export class RouteOrder {
   readonly #plainUntil = new Map<string, number>()
   /** By client, the question that still takes partitions in this turn. */
   readonly #asking = new Map<number, { ends: RouteEnd[]; readonly answered: Promise<unknown> }>()
-  readonly #warnings = new LogLimiter({ linesMax: 10 })
+  readonly #warnings = new LogLimiter(WARNINGS)
   /** Counts the changes among the brokers, each of which may change stand-ins. */
   #brokerChanges = 0
 
@@ -161,7 +161,8 @@ export class RouteOrder {
     const partition = image.partition(topicId, index)
     const epoch = partition?.leaderEpoch ?? -1
     const hasHint = this.#zones.hintOf(sender) !== null
-    const zone = hasHint && !needsNewEpoch(sender.software) ? this.#zones.zoneOf(sender) : null
+    const mayReturn = hasHint && !needsNewEpoch(sender.software)
+    const zone = mayReturn ? this.#zones.zoneOf(sender) : null
     const named =
       zone === null || partition === undefined
         ? partition?.leader
@@ -170,7 +171,7 @@ export class RouteOrder {
     const former = this.#ledUntil.get(topicId)?.get(index) ?? (hasHint ? 0 : null)
     const marks = hasHint && image.property(BUCKETLESS_PROPERTY)
     const name = hasHint ? `${epoch} ${zone} ${this.#brokerChanges} ${marks}` : epoch
-    return { epoch, hasHint, isNamed, name, stamp: isNamed ? image.version : former }
+    return { epoch, mayReturn, isNamed, name, stamp: isNamed ? image.version : former }
   }
 
   /** Uploads a batch that has no sequence number, and appends it in its turn. */
@@ -183,8 +184,8 @@ export class RouteOrder {
     const { absences } = flow
     const route = this.#routeOf(sender, to)
     let stamp = route.stamp === null ? null : (flow.stamp = Math.max(flow.stamp, route.stamp))
-    const hinted = route.hasHint ? sender.clientId : null
-    const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0, hinted }
+    if (route.mayReturn) this.#warn(sender)
+    const batch: Pending = { deadlineMs, requester, stamp: stamp ?? 0 }
     const commit = (placeholder: Uint8Array): Promise<Placed> => {
       // The client may have heard of this broker's takeover before the broker did.
       const { name, stamp: latest } = stamp === null ? this.#routeOf(sender, to) : route
@@ -217,6 +218,13 @@ export class RouteOrder {
     const ended: Promise<unknown> = writing.then(end, end)
     pending.set(ended, batch)
     return writing
+  }
+
+  #warn({ identity: { principal }, clientId }: Sender): void {
+    const { clock, telemetry } = this.#broker.ports
+    if (!this.#warnings.admits(clock.monotonicMs(), clientId, principal)) return
+    const advice = 'its stand-in can change while it has batches in flight; enable idempotence'
+    telemetry.log('warn', 'a producer can lose its order', { principal, clientId, advice })
   }
 
   #enter(key: string): Busy {
@@ -253,7 +261,7 @@ export class RouteOrder {
 
   /** Resolves once a client's batches with these or older stamps have their results. */
   async #end(client: number, ends: readonly RouteEnd[]): Promise<object> {
-    const { clock, telemetry } = this.#broker.ports
+    const { clock } = this.#broker.ports
     const older = ends.flatMap((end) => {
       const key = keyOf(client, end)
       const { flow = this.#flows.peek(key), pending = [] } = this.#busy.get(key) ?? {}
@@ -263,11 +271,6 @@ export class RouteOrder {
         ([, batch]) => batch.stamp <= end.stamp && !isAbandoned(batch, clock),
       )
     })
-    const clientId = older[0]?.[1].hinted ?? null
-    if (clientId !== null && this.#warnings.admits(clock.monotonicMs(), clientId)) {
-      const advice = 'its stand-in changed while it had batches in flight; enable idempotence'
-      telemetry.log('warn', 'a producer may have lost its order', { clientId, advice })
-    }
     const timeUp = Promise.withResolvers<void>()
     const cancel = clock.after(DRAIN_MS, timeUp.resolve)
     await Promise.race([Promise.all(older.map(([ended]) => ended)), timeUp.promise]).finally(cancel)
