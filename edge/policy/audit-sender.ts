@@ -1,9 +1,15 @@
 // Sends a standalone gateway's audit events to the cluster's audit log. Brokers cannot record them
 // alone: users share batches and feeds, and refusals and archived reads never reach a broker.
 // Events that no broker accepts go to the gateway's own log.
+//
+// A crash loses the queued events. So a server's events stand between a start and a stop, and a
+// missing stop shows the loss. A Worker has no stop: its platform reports the failed request.
+import { hex } from '../../src/base/bytes.ts'
 import { sleep } from '../../src/flow/backoff.ts'
 import type { Clock } from '../../src/ports/clock.ts'
+import type { Crypto } from '../../src/ports/crypto.ts'
 import type { Telemetry } from '../../src/ports/telemetry.ts'
+import type { Call } from '../../src/ports/upstream.ts'
 import type { Audit, AuditEvent } from '../../src/security/audit/audit-event.ts'
 import { JSON_TYPE } from '../media-types.ts'
 import type { Brokers } from '../upstream/brokers.ts'
@@ -18,7 +24,10 @@ const SENDS_MAX = 4
 export interface AuditSenderDeps {
   readonly brokers: Pick<Brokers, 'send'> | null
   readonly clock: Clock
+  readonly crypto: Pick<Crypto, 'randomBytes'>
   readonly log: Telemetry['log']
+  /** Whether this is a Worker. */
+  readonly isolated: boolean
   /** Keeps work alive after the request that started it has ended. */
   background(work: Promise<void>): void
 }
@@ -30,6 +39,9 @@ export class AuditSender implements Audit {
   readonly #sends = new Set<Promise<void>>()
   /** A time instead of a flag, because a Worker may cancel the pending flush. */
   #flushMs = -Infinity
+  /** This process's name in the log. */
+  #principal: string | null = null
+  #hasStarted = false
 
   constructor(deps: AuditSenderDeps) {
     this.#deps = deps
@@ -49,31 +61,53 @@ export class AuditSender implements Audit {
     }
   }
 
-  /** Delivers all remaining events. */
+  /** Records the start, unless a broker has already taken it. It never fails. */
+  async start(call: Call): Promise<void> {
+    if (this.#hasStarted || this.#deps.isolated) return
+    this.#hasStarted = await this.#send([this.#mark('GatewayStart')], call)
+  }
+
+  /** Delivers all remaining events, and then records the stop. */
   async close(): Promise<void> {
     await Promise.all([...this.#sends, this.#flush()])
+    if (this.#principal === null) return
+    const stop = this.#mark('GatewayStop')
+    this.#principal = null
+    await this.#deliver([stop])
+  }
+
+  #mark(action: string): CountedEvent {
+    const principal = (this.#principal ??= `Gateway:${hex(this.#deps.crypto.randomBytes(8))}`)
+    const identity = { principal, host: '', listener: '', mechanism: 'none', tokenId: null }
+    return { identity, action, resource: null, outcome: 'allowed', count: 1 }
   }
 
   async #flush(): Promise<void> {
-    const { brokers } = this.#deps
     const events = [...this.#queue.values()]
     this.#queue.clear()
     this.#flushMs = -Infinity
     if (events.length === 0) return
-    if (brokers === null || this.#sends.size >= SENDS_MAX) {
+    if (this.#sends.size >= SENDS_MAX) {
       this.#log(events)
       return
     }
-    const request = { method: 'POST', path: GATEWAY_PATHS.events, type: JSON_TYPE } as const
-    const send = brokers
-      .send({ ...request, body: JSON.stringify(events), isIdempotent: true, call: {} })
-      .then(
-        () => undefined,
-        () => this.#log(events),
-      )
+    const send = this.#deliver(events)
     this.#sends.add(send)
     await send
     this.#sends.delete(send)
+  }
+
+  async #deliver(events: readonly CountedEvent[]): Promise<void> {
+    if (!(await this.#send(events, {}))) this.#log(events)
+  }
+
+  /** Returns whether a broker has taken the events. */
+  async #send(events: readonly CountedEvent[], call: Call): Promise<boolean> {
+    const request = { method: 'POST', path: GATEWAY_PATHS.events, type: JSON_TYPE, call } as const
+    const response = await this.#deps.brokers
+      ?.send({ ...request, body: JSON.stringify(events), isIdempotent: true })
+      .catch(() => undefined)
+    return response !== undefined
   }
 
   #log(events: readonly CountedEvent[]): void {

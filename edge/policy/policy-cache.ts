@@ -34,7 +34,7 @@ export interface PolicyCacheDeps {
   /** The maximum age of a snapshot whose policy counts as current. */
   readonly snapshotAgeMsMax: () => number
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
-  readonly audit: Audit
+  readonly audit: Audit & { start(call: Call): Promise<void> }
   readonly log: Telemetry['log']
   /** Whether requests must not await each other's I/O. */
   readonly isolated: boolean
@@ -85,7 +85,7 @@ export class PolicyCache {
 
   /** Reloads the policy now. A failure is logged once, and `policy` reports its effect. */
   async reload({ next }: Call = {}): Promise<void> {
-    const { clock, log } = this.#deps
+    const { clock, log, audit } = this.#deps
     const startMs = clock.monotonicMs()
     this.#attemptedMs = startMs
     // Other requests depend on the result, so the client's own deadline must not apply.
@@ -95,6 +95,7 @@ export class PolicyCache {
     })
     try {
       if (!(await this.#fromBrokers(call(), startMs))) await this.#fromBucket(call())
+      else if (this.#held?.policy.audit === audit) await audit.start(call())
       this.#confirmedMs = Math.max(this.#confirmedMs, startMs)
       if (this.#isFailing) log('info', 'access rules are available again', {})
       this.#isFailing = false

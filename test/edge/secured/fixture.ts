@@ -210,7 +210,7 @@ export async function openFixture(options: FixtureOptions) {
     settings,
     builtIn: doorAt(url),
     advance: (ms = REFRESH_MS): void => void (skewMs += ms),
-    gateway(changes: Partial<StandaloneOptions> = {}, from: string | null = '127.0.0.1'): Door {
+    gateway(changes: Partial<StandaloneOptions> = {}, from: string | null = '127.0.0.1') {
       const deps = standaloneDeps({
         ...ports,
         clock,
@@ -228,7 +228,8 @@ export async function openFixture(options: FixtureOptions) {
       })
       cleanups.push(() => deps.close())
       const app = createGateway(deps)
-      return doorOf((path, init) => app.request(path, init, { remoteAddress: () => from }))
+      const door = doorOf((path, init) => app.request(path, init, { remoteAddress: () => from }))
+      return Object.assign(door, { close: () => deps.close() })
     },
     async worker(): Promise<Door> {
       const login = { BROKER_USER: 'gateway', BROKER_PASSWORD: passwordOf('gateway') }

@@ -5,6 +5,7 @@ import { UrlSigner } from '../../../edge/auth/signed-urls.ts'
 import { parseAuthSettings } from '../../../edge/auth/settings.ts'
 import { StreamTokens } from '../../../edge/auth/stream-tokens.ts'
 import { encodeAssertion } from '../../../edge/auth/guard.ts'
+import type { Fetch } from '../../../edge/upstream/discovery.ts'
 import { connect } from '../../../src/client/client.ts'
 import { AUDIT_TOPIC } from '../../../src/security/audit/audit-event.ts'
 import * as m38 from '../../../src/wire/messages/38-create-delegation-token.ts'
@@ -214,6 +215,35 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     const link = await new UrlSigner(secret, ports.clock).sign('/v1/archive/orders', 60)
     expect(await statusOf(doors.broker(bearer(token), READ))).toBe(401)
     expect(await statusOf(doors.broker({}, `GET ${link?.path}`))).toBe(401)
+  })
+
+  it('the audit log shows a gateway that has not delivered its last events', async () => {
+    const gatewaysWith = async (wanted: string): Promise<string[]> =>
+      ((await audited()) as { action: string; principal: string }[])
+        .filter(({ action }) => action === wanted)
+        .map(({ principal }) => principal)
+    await statusOf(doors.worker(basic('alice'), READ))
+    await statusOf(doors.gateway(basic('alice'), READ))
+    await statusOf(stage.builtIn(ADMIN, 'PUT /v1/topics/before-gateways'))
+    await expect.poll(async () => JSON.stringify(await audited()), POLL).toContain('before-gate')
+    const earlier = await gatewaysWith('GatewayStart')
+    const started = async (): Promise<string[]> =>
+      (await gatewaysWith('GatewayStart')).slice(earlier.length)
+    let isCut = true
+    const brokerFetch: Fetch = (url, init) =>
+      isCut && url.endsWith('/events') ? Promise.reject(new Error('reset')) : fetch(url, init)
+    const [crashing, stopping] = [stage.gateway({ brokerFetch }), stage.gateway()]
+    // A start that no broker has taken is sent again, before the next decision.
+    expect(await statusOf(crashing(basic('alice'), READ))).toBe(200)
+    isCut = false
+    stage.advance()
+    expect(await statusOf(crashing(basic('alice'), READ))).toBe(200)
+    isCut = true
+    expect(await statusOf(stopping(basic('alice'), READ))).toBe(200)
+    await stopping.close()
+    await expect.poll(started, POLL).toHaveLength(2)
+    await expect.poll(() => gatewaysWith('GatewayStop'), POLL).toEqual((await started()).slice(1))
+    expect(new Set(await started()).size).toBe(2)
   })
 
   it('the client logs in with a password', async () => {
