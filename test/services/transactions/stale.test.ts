@@ -97,3 +97,37 @@ test(
     expect(await it.committed(partition)).toEqual(['a', 'b'])
   }),
 )
+
+test.each([0, 3000])(
+  'a deposed leader that is its own write quorum fences no producer (abort after %i ms)',
+  (delayMs) => {
+    const configs = { 'replication.mode': 'available' }
+    return world({ settings: { 'disk.reserve.bytes': '1000' }, configs }, async (it, cluster) => {
+      const producer = await it.producer(1)
+      const deposed = ((await producer.coordinator()) % 3) + 1
+      const partition = deposed - 1
+      await producer.send(it.topic, 'a', [partition])
+      cluster.machine(deposed).disk.leaveFree(0)
+      cluster.shun(deposed)
+      await cluster.until(
+        async () => (await cluster.client.leaderOf(it.topic, partition)) !== deposed,
+      )
+      await cluster.sleep(delayMs)
+      expect(await producer.end(false)).toBe(0)
+      await cluster.sleep(5000)
+      expect(await producer.add(it.topic, [partition])).toBe(0)
+      await producer.send(it.topic, 'b', [partition])
+      expect(await producer.end(true)).toBe(0)
+      expect(await it.committed(partition)).toEqual(['b'])
+    })()
+  },
+)
+
+test(
+  'a leader that is its own write quorum aborts a hanging transaction',
+  world({ settings: UNVERIFIED, configs: { 'replication.mode': 'available' } }, async (it) => {
+    const producer = await it.producer(1)
+    expect(await producer.produce(it.topic, 'late')).toBe(0)
+    expect(await it.committed(0)).toEqual([])
+  }),
+)

@@ -48,11 +48,21 @@ function progressOf({ leader, producerId, firstOffset }: Open): string | null {
   return `${open.producerEpoch}/${open.lastSequence}/${open.lastTimestamp}`
 }
 
-/** The leaders of `branches` that no write quorum confirms. */
-async function deposedLeaders(branches: readonly Open[]): Promise<Set<Partition>> {
+/** The leaders of `branches` that cannot prove that they still lead. */
+async function deposedLeaders(
+  { log }: TransactionDeps,
+  branches: readonly Open[],
+): Promise<Set<Partition>> {
   const leaders = [...new Set(branches.map(({ leader }) => leader))]
+  // The write quorum of an `available` topic may lack the successor, so only the metadata can tell.
+  const isCurrent =
+    leaders.some(({ mayLoseRecords }) => mayLoseRecords) &&
+    (await log.fresh.catchUp().then(
+      () => true,
+      () => false,
+    ))
   const leads = await Promise.all(leaders.map((leader) => leader.confirmEpoch()))
-  return new Set(leaders.filter((_, at) => leads[at] !== true))
+  return new Set(leaders.filter((one, at) => !leads[at] || (one.mayLoseRecords && !isCurrent)))
 }
 
 /** Watches the open transactions of the partitions that this broker leads. */
@@ -154,7 +164,7 @@ export class HangingTransactions {
     const searched = new Set(responses.flatMap((response) => response?.searched ?? []))
     if (searched.size < shards.length) return []
     const known = new Set(responses.flatMap((response) => response?.known ?? []))
-    const deposed = confirms ? await deposedLeaders(branches) : null
+    const deposed = confirms ? await deposedLeaders(this.#deps, branches) : null
     return branches.filter((branch, at) => {
       const isUnchanged = before[at] !== null && before[at] === progressOf(branch)
       return !known.has(at) && isUnchanged && deposed?.has(branch.leader) !== true
