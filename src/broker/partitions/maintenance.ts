@@ -1,8 +1,7 @@
 // Background maintenance of partitions. After startup it opens existing partitions one at a time,
 // yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
-import type { Offset } from '../../base/units.ts'
+import { offset, type Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
-import { rewindsOf } from '../../cluster/rewinds.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
 import { sleep } from '../../flow/backoff.ts'
@@ -19,7 +18,7 @@ import { UptimeFile } from '../../log/retention/uptime.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Replica } from '../../replication/replica.ts'
-import type { Partitions } from './partitions.ts'
+import type { Partitions, TopicEntry } from './partitions.ts'
 
 /** Dependencies of Maintenance. */
 export interface MaintenanceDeps {
@@ -33,6 +32,8 @@ export interface MaintenanceDeps {
 /** Background opening pauses for PAUSE_MS after this many partitions. */
 const OPENED_MAX = 16
 const PAUSE_MS = 5
+/** Interval at which a slow open is checked for its log. */
+const OPEN_CHECK_MS = 1000
 /** A quiet broker saves its uptime at every so many rounds of retention. */
 const SAVE_ROUNDS = 2
 
@@ -59,9 +60,7 @@ export class Maintenance {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
-        const opening = entry && this.#partitions.replica(entry, index)
-        // A rewind may wait for the space that only retention can free.
-        if (rewindsOf(this.#partitions.image(), topic.id, index).length === 0) await opening
+        if (entry !== null) await this.#openLog(entry, index)
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }
@@ -72,10 +71,11 @@ export class Maintenance {
     const { clock, telemetry, tools, settings } = this.#ports
     const checkMs = settings.broker.retentionCheckMs
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
-    const partitions = (): Iterable<SweptReplica> =>
-      sweptPartitions(this.#partitions, stampedTopics(this.#partitions.image(), settings))
+    const stamped = (): ReadonlySet<string> => stampedTopics(this.#partitions.image(), settings)
+    const partitions = (): Iterable<SweptReplica> => sweptPartitions(this.#partitions, stamped())
+    const logs = (): Iterable<SweptPartition> => sweptLogs(this.#partitions, stamped())
     const shared = { clock, telemetry, background, partitions, resumed }
-    const sweeper = new RetentionSweeper(shared, { checkMs })
+    const sweeper = new RetentionSweeper({ ...shared, partitions: logs }, { checkMs })
     const round = async (): Promise<void> => {
       const reached = sweeper.reached(checkMs)
       if (reached !== null) await uptime.write(reached)
@@ -96,6 +96,26 @@ export class Maintenance {
     sweeper.start()
     idle.start()
     if (settings.broker.isCompactionEnabled) compactor.start()
+  }
+
+  /**
+   * Opens a replica, and waits at least for its log, whose records reveal a wrong clock. A later
+   * step, such as a rewind, may wait for a store or for the space that only retention can free.
+   */
+  #openLog(topic: TopicEntry, index: number): Promise<unknown> {
+    const { clock } = this.#ports
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        const log = this.#partitions.store.get({ topicId: topic.id, index })
+        if (log !== undefined || this.#closed) resolve(null)
+        else cancel = clock.after(OPEN_CHECK_MS, check)
+      }
+      let cancel = clock.after(OPEN_CHECK_MS, check)
+      void this.#partitions
+        .replica(topic, index)
+        .finally(() => cancel())
+        .then(resolve, reject)
+    })
   }
 
   /** Stops scheduling work and waits for running tasks. */
@@ -137,6 +157,25 @@ function* sweptPartitions(
 ): Generator<SweptReplica> {
   for (const replica of partitions.replicas())
     yield new SweptReplica(partitions, replica, stamped.has(replica.identity.topicId))
+}
+
+/** Adds the logs that have no replica yet. They lose no records, but are evidence of the time. */
+function* sweptLogs(
+  partitions: Partitions,
+  stamped: ReadonlySet<string>,
+): Generator<SweptPartition> {
+  yield* sweptPartitions(partitions, stamped)
+  for (const log of partitions.store.logs()) {
+    if (log.listener === null)
+      yield { ...UNSWEPT, log, isStampedHere: stamped.has(log.identity.topicId) }
+  }
+}
+
+const UNSWEPT: Omit<SweptPartition, 'log'> = {
+  archive: null,
+  isFollower: true,
+  limit: () => offset(0),
+  advance: () => Promise.resolve(),
 }
 
 /**

@@ -239,3 +239,23 @@ test('A rewind that waits for space does not keep retention from freeing it', ()
     await c.until(() => c.logged('a replica was rewound').length > 0)
   })
 })
+
+test.each([false, true])(
+  'A clock that is years ahead at a start deletes nothing (rewound: %s)',
+  (isRewound) => {
+    const settings = { 'log.segment.bytes': '4000', 'log.retention.check.interval.ms': '500' }
+    return SimCluster.run({ brokers: 1, settings }, async (c) => {
+      const machine = c.machine(1)
+      const topic = await c.client.createTopic('orders')
+      for (let i = 0; i < 10; i++) await c.client.produce(topic, ['x'.repeat(3000)])
+      if (isRewound) await takeBack(c, 'orders', 5)
+      await c.sleep(3000)
+      const wallMs = machine.clock.wallMs() + 3 * 365 * 86_400_000
+      await machine.stop()
+      machine.clockOptions = { wallMs }
+      await machine.start()
+      await c.sleep(10_000)
+      expect(await c.client.readAll(topic)).toHaveLength(isRewound ? 5 : 10)
+    })
+  },
+)
