@@ -42,7 +42,7 @@ export interface ReplicasFile {
   readonly incomplete: readonly string[]
   /** The marks of those incomplete replicas that are not `lost`. */
   readonly marks?: Readonly<Record<string, Mark>>
-  /** The replicated topics that were acknowledged without a sync, by id. */
+  /** The topics that were acknowledged without a sync, by id. */
   readonly levels: Readonly<Record<string, AckAfter>>
 }
 

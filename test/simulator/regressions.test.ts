@@ -307,3 +307,25 @@ test('A sole replica that loses power on its way to fsync opens, and warns of a 
     })()
   }
 })
+
+test('A sole replica without journal frames survives a power cut on its way to fsync', async () => {
+  for (let seed = 1; seed <= 16; seed++) {
+    await scenario({ seed, brokers: 1, replicas: [1], configs: UNFLUSHED }, async (it, cluster) => {
+      const write = async (topic: Scenario['topic'], count: number): Promise<void> => {
+        for (let i = 0; i < count; i++) await cluster.client.produce(topic, ['x'.repeat(20_000)])
+      }
+      await write(it.topic, 1)
+      // The journal recycles the file that has the epoch's start.
+      await write(await cluster.client.createTopic('other'), 200)
+      await write(it.topic, 59)
+      await alter(cluster, it.topic.name, { 'ack.after': 'fsync' })
+      await cluster.sleep((seed % 5) * 0.3)
+      cluster.machine(1).powerCut()
+      await cluster.machine(1).start()
+      await cluster.sleep(5000)
+      expect(cluster.logged('cannot read')).toEqual([])
+      expect(cluster.logged('damage')).toEqual([])
+      await it.produce('b')
+    })()
+  }
+})

@@ -108,6 +108,7 @@ export async function openCore(boot: Boot): Promise<Core> {
 
   const startup = { store, settings, telemetry, image }
   await removeOrphans(startup)
+  await marks.openTorn(store)
   await marks.save(store.damage)
   for (const path of directory.repaired) store.damage.restored(path)
   const { incomplete } = marks

@@ -1,5 +1,6 @@
 // Reconciles the data directory with the metadata before the broker registers. The image must have
 // caught up with the committed log. A lagging image would make live partitions look deleted.
+import { OperatingError, isDamage } from '../../base/errors.ts'
 import type { ClusterImage, PartitionImage, TopicImage } from '../../cluster/image.ts'
 import { holdersOf } from '../../cluster/image.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -12,6 +13,7 @@ import type { Telemetry } from '../../ports/telemetry.ts'
 import type { Damage, Mark, Restart } from '../../replication/incomplete.ts'
 import { canLose, IncompleteReplicas } from '../../replication/incomplete.ts'
 import { isSoleReplica } from './placement.ts'
+import { logSettings, openingSettings, topicSettingsOf } from './topic-rules.ts'
 
 /** Dependencies of the startup steps. */
 export interface StartupDeps {
@@ -90,6 +92,28 @@ export class RestartMarks {
     return (
       this.incomplete.hasLost(identity) || this.incomplete.levelOf(identity.topicId) !== 'fsync'
     )
+  }
+
+  /**
+   * Opens the logs that may be torn although their topic now has `fsync`. Recovery skips those
+   * without journal frames, and after `save` an open would take their holes for damage.
+   */
+  async openTorn(store: LogStore): Promise<void> {
+    const { image, settings } = this.#deps
+    if (this.#damage === 'none') return
+    for (const topic of image.allTopics()) {
+      if (this.incomplete.levelOf(topic.id) === 'fsync') continue
+      const own = logSettings(topicSettingsOf(image, settings, topic), settings)
+      if (own.ackAfter !== 'fsync') continue
+      for (const partition of topic.partitions.values()) {
+        if (!holdersOf(partition).includes(settings.broker.nodeId)) continue
+        const identity = { topicId: topic.id, index: partition.index }
+        await store.open(identity, openingSettings(own, true)).catch((error: unknown) => {
+          // The replica's own open reports it.
+          if (!(error instanceof OperatingError || isDamage(error))) throw error
+        })
+      }
+    }
   }
 
   /** Durably marks the replicas that a loss affects. Returns false if it needs consent. */
