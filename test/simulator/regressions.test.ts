@@ -329,3 +329,31 @@ test('A sole replica without journal frames survives a power cut on its way to f
     })()
   }
 })
+
+test(
+  'A follower with a full disk returns the readers of its rack to the leader',
+  scenario({ settings: { 'disk.reserve.bytes': String(16 << 20) } }, async (it, cluster) => {
+    const follower = cluster.machine(3)
+    await follower.stop()
+    follower.settings = { ...follower.settings, 'broker.rack': 'c' }
+    await follower.start()
+    await it.produce('a')
+    await it.caughtUp(3)
+    await cluster.sleep(3000)
+    const fetch = async (broker: number, from: number) => {
+      const body = { ...fetchBody(it.topic, from), rackId: 'c' }
+      return (await cluster.client.call(broker, Api.fetch, 16, body)).responses[0]?.partitions[0]
+    }
+    expect((await fetch(1, 1))?.preferredReadReplica).toBe(3)
+    follower.disk.leaveFree(8 << 20)
+    await cluster.sleep(3000)
+    const whileCaughtUp = await fetch(1, 1)
+    for (let i = 0; i < 24; i++) await it.produce('x'.repeat(500_000))
+    await cluster.sleep(10_000)
+    const end = must(it.replica(3), 'It is open').view.offsets.highWatermark
+    expect(end).toBeLessThan(25)
+    expect((await fetch(3, end))?.errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    expect((await fetch(3, 0))?.errorCode).toBe(0)
+    expect(whileCaughtUp?.preferredReadReplica).toBe(-1)
+  }),
+)

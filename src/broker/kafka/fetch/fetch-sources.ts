@@ -151,9 +151,10 @@ export class FetchSources {
     const isWanted = isDebugging || ((rack !== '' || isRouted) && replica.allowsFollowerReads)
     const hasOffset = fetchOffset >= view.log.localStart || topic.storage !== 'disk'
     if (!isWanted || !view.isFollowing || !hasOffset) return false
-    if (!isRouted) return true
     // A full follower gets no records, and the client would take its end for the partition's.
-    if (partitions.store.full && !isDebugging) return false
+    const isFull = partitions.store.full && !isDebugging
+    if (!isRouted) return !isFull || fetchOffset < view.offsets.lastStable
+    if (isFull) return false
     // Only an error makes the client of a stand-in ask for metadata.
     return !late.isStuck(view, fetchOffset)
   }

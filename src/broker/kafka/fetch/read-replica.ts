@@ -12,7 +12,7 @@ export function preferredReplica(
   rack: string,
   from: number,
 ): number {
-  const { monitor, placement, view, log, core } = replica
+  const { monitor, placement, view, log, core, host } = replica
   const isInRack = (id: number): boolean => image.broker(id)?.rack === rack
   if (
     monitor === null ||
@@ -26,5 +26,7 @@ export function preferredReplica(
   if (from < Math.max(archivedEnd, log.localStart) && !log.settings.mayHavePlaceholders) return -1
   const canServe = (id: number): boolean =>
     monitor.hasCaughtUp(id) && heldBy(core, id) >= from && !placement.bucketless?.includes(id)
-  return placement.copyset.find((id) => isInRack(id) && canServe(id)) ?? -1
+  // A follower with a full disk would send the consumer back.
+  const isFit = (id: number): boolean => host.channels.to(id)?.isPeerUnfit !== true
+  return placement.copyset.find((id) => isInRack(id) && canServe(id) && isFit(id)) ?? -1
 }
