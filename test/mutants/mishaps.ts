@@ -201,6 +201,24 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.host.incomplete.lowerLevel(',
     'if (this.log.isShared) this.host.incomplete.lowerLevel(',
   ),
+  'torn-log-opens-late': testedIn('simulator/regressions')(
+    'A sole replica without journal frames',
+    'broker/assembly/core',
+    'await marks.openTorn(store)',
+    ';',
+  ),
+  'retention-starts-before-logs': testedIn('services/links/rewind-crash')(
+    'A clock that is years ahead',
+    'broker/partitions/maintenance',
+    'await this.#openLog(',
+    'void this.#openLog(',
+  ),
+  'retention-overlooks-waiting-log': testedIn('services/links/rewind-crash')(
+    'A log whose rewind waits for space',
+    'broker/partitions/maintenance',
+    'log.listener === null',
+    'false',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',
