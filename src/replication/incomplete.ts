@@ -85,6 +85,8 @@ export class IncompleteReplicas {
   #nextStart = this.#start
   #marks = new Map<string, Mark>()
   #levels = new Map<string, AckAfter>()
+  /** The topics that had unsynced records when the last process crashed. */
+  #torn = new Set<string>()
   #writing: Promise<unknown> = Promise.resolve()
   /** The write that has not started yet. All changes until then share it. */
   #nextWrite: Promise<void> | null = null
@@ -108,6 +110,7 @@ export class IncompleteReplicas {
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
     this.#marks = new Map(found?.incomplete.map((key) => [key, found.marks?.[key] ?? 'lost']))
     this.#levels = new Map(Object.entries(found?.levels ?? {}))
+    this.#torn = new Set(wasClean ? [] : this.#levels.keys())
     this.#start = { bootId: found?.bootId ?? null, diskId: found?.diskId ?? 0, incarnations: known }
     this.#nextStart = { bootId, diskId, incarnations: [...new Set(recent)] }
     const isOtherDisk = found?.diskId !== diskId && !restart.isLogRebuilt
@@ -139,6 +142,11 @@ export class IncompleteReplicas {
   hasLost(partition: PartitionIdentity): boolean {
     const mark = this.markOf(partition)
     return mark !== undefined && mark !== 'unproven'
+  }
+
+  /** Whether a log that has not been opened since the start may have holes that are no damage. */
+  mayBeTorn(partition: PartitionIdentity): boolean {
+    return this.hasLost(partition) || this.#torn.has(partition.topicId)
   }
 
   /** The weakest level of a topic's unsynced records. `ack.after` may have changed since. */

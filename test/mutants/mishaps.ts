@@ -207,6 +207,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'await marks.openTorn(store)',
     ';',
   ),
+  'torn-log-meets-fsync': testedIn('simulator/regressions')(
+    'A sole replica opens if its topic gets fsync',
+    'replication/incomplete',
+    'this.#torn.has(partition.topicId)',
+    'false',
+  ),
   'retention-starts-before-logs': testedIn('services/links/rewind-crash')(
     'A clock that is years ahead',
     'broker/partitions/maintenance',

@@ -9,6 +9,7 @@ import { Api, fetchBody } from '../broker/requests.ts'
 import { scenario } from '../replication/scenario.ts'
 import type { Scenario } from '../replication/scenario.ts'
 import { succeeded } from './client.ts'
+import { SimCluster } from './cluster.ts'
 import { alter } from './directed/support.ts'
 import { encodeBatch } from './records.ts'
 
@@ -322,6 +323,11 @@ test('A sole replica without journal frames survives a power cut on its way to f
       await cluster.sleep((seed % 5) * 0.3)
       cluster.machine(1).powerCut()
       await cluster.machine(1).start()
+      // The second start no longer knows of the earlier level.
+      if (seed % 2 === 0) {
+        cluster.machine(1).kill()
+        await cluster.machine(1).start()
+      }
       await cluster.sleep(5000)
       expect(cluster.logged('cannot read')).toEqual([])
       expect(cluster.logged('damage')).toEqual([])
@@ -357,3 +363,26 @@ test(
     expect(whileCaughtUp?.preferredReadReplica).toBe(-1)
   }),
 )
+
+test('A sole replica opens if its topic gets fsync right after a power cut', async () => {
+  for (let seed = 1; seed <= 6; seed++) {
+    await SimCluster.run({ seed, brokers: 1 }, async (cluster) => {
+      const { client } = cluster
+      const write = async (topic: Scenario['topic'], count: number): Promise<void> => {
+        for (let i = 0; i < count; i++) await client.produce(topic, ['x'.repeat(20_000)])
+      }
+      // These partitions open first.
+      await client.createTopic('many', { replicas: Array.from({ length: 500 }, () => [1]) })
+      const topic = await client.createTopic('orders', { configs: UNFLUSHED })
+      await write(topic, 1)
+      await write(await client.createTopic('other'), 200)
+      await write(topic, 59)
+      cluster.machine(1).powerCut()
+      await cluster.machine(1).start()
+      await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+      await cluster.sleep(5000)
+      expect(cluster.logged('cannot read')).toEqual([])
+      await write(topic, 1)
+    })
+  }
+})

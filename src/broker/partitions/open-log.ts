@@ -42,7 +42,7 @@ async function openOrShorten(
 ): Promise<PartitionLog> {
   const open = (): Promise<PartitionLog | Error> =>
     store
-      .open(identity, openingSettings(settings, incomplete.hasLost(identity)))
+      .open(identity, openingSettings(settings, incomplete.mayBeTorn(identity)))
       .catch((error: unknown) => {
         if (isDamage(error)) return asError(error)
         throw error

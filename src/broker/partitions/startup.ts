@@ -96,7 +96,7 @@ export class RestartMarks {
 
   /**
    * Opens the logs that may be torn although their topic now has `fsync`. Recovery skips those
-   * without journal frames, and after `save` an open would take their holes for damage.
+   * without journal frames, and after `save` the next process would take their holes for damage.
    */
   async openTorn(store: LogStore): Promise<void> {
     const { image, settings } = this.#deps
