@@ -66,6 +66,7 @@ export class CleanedFile {
 
   /** Creates the empty file. */
   async begin(): Promise<void> {
+    await this.#log.leftovers.reclaim(this.path)
     await this.#host.disk.remove(this.path)
     this.#file = await this.#host.disk.open(this.path, { mode: 'create' })
     this.#buffer = new Uint8Array(BUFFER_BYTES)
@@ -181,7 +182,11 @@ export class CleanedFile {
 
   /** Closes and deletes the temporary file. Has no effect after the rename. */
   async discard(): Promise<void> {
-    await this.#close()
-    await this.#host.disk.remove(this.path)
+    try {
+      await this.#close().finally(() => this.#host.disk.remove(this.path))
+    } catch (error) {
+      this.#log.leftovers.addTemporary(this.path, error)
+      throw error
+    }
   }
 }

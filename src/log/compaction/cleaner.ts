@@ -268,7 +268,7 @@ export class Cleaner {
         for (const { dataLength } of sources) stats.bytesBefore += dataLength
       }
     } finally {
-      // If this fails, the next open of the partition deletes the file.
+      // If this fails, the log's leftovers or its next open delete the file.
       if (!isReplaced) await file.discard().catch(() => undefined)
     }
     return isReplaced

@@ -27,11 +27,11 @@ export async function replaceSegments(
   replacement: Segment,
 ): Promise<boolean> {
   let isReplaced = false
-  await log.withSegmentLock(async () => {
+  const others = sources.slice(1)
+  const replacing = log.withSegmentLock(async () => {
     if (!containsSegments(log, sources)) return
     const { disk } = log.host
     const first = must(sources[0], 'A group has a segment')
-    const others = sources.slice(1)
     const release = await first.bytes.hold()
     try {
       await disk.rename(file.path, file.target)
@@ -43,6 +43,10 @@ export async function replaceSegments(
       if (isReplaced) for (const segment of sources) await segment.retire()
     }
     for (const segment of others) await segment.remove()
+  })
+  await replacing.catch((error: unknown) => {
+    if (isReplaced) log.leftovers.addSegments(others, error)
+    throw error
   })
   return isReplaced
 }

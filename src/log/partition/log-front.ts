@@ -5,6 +5,7 @@ import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { Segment } from '../segment/segment.ts'
 import { maySpan, readSpanning, type SpannedLog } from '../truncation/spanning.ts'
+import type { Leftovers } from './leftovers.ts'
 import { LogBounds, type LogStarts } from './log-start.ts'
 import { transactionSeedAt } from './transactions.ts'
 
@@ -14,6 +15,7 @@ export interface ShrinkingLog extends SpannedLog {
   readonly localStart: Offset
   readonly nextOffset: Offset
   readonly closed: boolean
+  readonly leftovers: Leftovers
   withSegmentLock(change: () => Promise<void>): Promise<void>
   removeSegment(segment: Segment): Promise<void>
 }
@@ -88,7 +90,13 @@ export class LogFront {
       while (segments[1] !== undefined && segments[1].base <= to) {
         dropped.push(must(segments.shift(), 'A first segment'))
       }
-      for (const segment of dropped) await log.removeSegment(segment)
+      try {
+        for (const segment of dropped) await log.removeSegment(segment)
+      } catch (error) {
+        for (const segment of dropped) await segment.retire()
+        log.leftovers.addSegments(dropped, error)
+        throw error
+      }
     })
   }
 }

@@ -25,6 +25,7 @@ import type { DamageFinder } from '../store/damage.ts'
 import { CommitRoute } from './commit-route.ts'
 import { HeldPosition } from './held-position.ts'
 import { SegmentCommit, type Commit, type Round } from './segment-commit.ts'
+import { Leftovers } from './leftovers.ts'
 import { LogFront } from './log-front.ts'
 import type { LogBounds } from './log-start.ts'
 import { seedAt } from './transactions.ts'
@@ -58,6 +59,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   readonly segments: Segment[]
   readonly purgeOffset: PurgeOffset
   readonly timeBounds: TimeBounds = new TimeBounds()
+  readonly leftovers: Leftovers = new Leftovers(this)
   readonly #front: LogFront
   #nextOffset: Offset
   #epoch: LeaderEpoch
