@@ -82,7 +82,11 @@ export class Ledger {
       await this.#disk.syncDirectory(parentDirectory(path))
     }
     if (valid[1] && valid[1].digest === file?.digest) this.#fileBytes = file.length
-    else await this.#rewriteBoth()
+    else {
+      // The entries keep their sequence, or each failed rewrite would leave a copy further behind.
+      this.#sequence = Math.max(0, this.#sequence - 1)
+      await this.#rewriteBoth()
+    }
     // A crash between the two writes leaves one copy a step behind.
     const isBehind = (copy: (typeof copies)[number]): boolean =>
       (typeof copy === 'string' ? 0 : copy.sequence) < (file?.sequence ?? 0) - 1
