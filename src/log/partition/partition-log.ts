@@ -70,8 +70,8 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   #generation: number
   /** Number of truncations and resets that are queued or running. */
   #truncations = 0
-  /** The error of a truncation that stopped halfway. Only recovery can complete it. */
-  #truncationFailure: Error | null = null
+  /** The error of a truncation or SegmentCommit that stopped halfway. Only recovery can go on. */
+  #failure: Error | null = null
   readonly #held: HeldPosition
   /** Number of group commits that are written but not yet held. */
   #commitsInFlight = 0
@@ -174,7 +174,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /** Whether a truncation or reset is unfinished. The log accepts no appends meanwhile. */
   get isTruncating(): boolean {
-    return this.#truncations > 0 || this.#truncationFailure !== null
+    return this.#truncations > 0 || this.#failure !== null
   }
 
   /** Whether the log's directory was deleted while the broker was down. `reset` clears this. */
@@ -458,16 +458,23 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   }
 
   /** Called by the SegmentCommit when it ends. */
-  left({ isDurable }: { readonly isDurable: boolean }): void {
-    if (isDurable) {
+  left(failure: Error | null): void {
+    if (failure === null) {
       this.#segmentCommit = null
       this.#generation = this.host.ledger.get(this.identity).generation
       if (this.stagedEnd < this.#nextOffset) this.host.markDirty(this)
-    } else if (this.host.failure === null) {
-      // The shutdown must not wait for a round that will never come.
-      for (const { bytes } of this.segments) bytes.allow(Infinity)
-    }
+    } else if (!this.#closed && this.host.failure === null) this.#halt(failure)
     this.#onHeld?.()
+  }
+
+  /**
+   * Ends all writes, so that the shutdown waits for none. The ledger may lack what recovery needs
+   * to judge the unwritten bytes, so they must not reach the files.
+   */
+  #halt(failure: Error): void {
+    this.#failure ??= failure
+    for (const { sealed, bytes } of this.segments)
+      if (sealed === null) this.host.background('close a segment', bytes.close())
   }
 
   delayed(): void {
@@ -514,7 +521,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   async #withPersistLock(work: () => Promise<void>): Promise<void> {
     while (this.#persisting !== null) await this.#persisting.catch(() => undefined)
-    if (this.#truncationFailure !== null) throw this.#truncationFailure
+    if (this.#failure !== null) throw this.#failure
     this.#persisting = work()
     try {
       await this.#persisting
@@ -587,7 +594,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
       try {
         await commitTruncation(this, truncation, () => this.#onTruncated(truncation))
       } catch (error) {
-        this.#truncationFailure = asError(error)
+        this.#halt(asError(error))
         throw error
       }
       const isUnflushed = this.#settings.ackAfter === 'memory' && this.unflushedBytes > 0

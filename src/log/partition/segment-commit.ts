@@ -14,7 +14,7 @@
 // After a crash of the process, the last mark is that end. Marks are not synced, so after a power
 // failure it is the ledger's synced end, and a replica that drops bytes is unproven.
 import { must } from '../../base/assert.ts'
-import { OperatingError } from '../../base/errors.ts'
+import { OperatingError, asError } from '../../base/errors.ts'
 import { MiB, type Offset } from '../../base/units.ts'
 import type { Cancel } from '../../ports/clock.ts'
 import type { Segment } from '../segment/segment.ts'
@@ -54,8 +54,8 @@ export interface CommittingLog {
   persist(): Promise<void>
   /** Acknowledges the last commit of a round. */
   committed(commit: Commit, round: Round): void
-  /** Hands the log back to the journal, or reports that a closed or failed store ended the stay. */
-  left(how: { readonly isDurable: boolean }): void
+  /** Hands the log back to the journal, or reports the error that ended the stay. */
+  left(failure: Error | null): void
 }
 
 /** One stay of a log outside the journal. */
@@ -116,7 +116,7 @@ export class SegmentCommit {
 
   async #run(): Promise<void> {
     const { host, identity } = this.#log
-    let isDurable = false
+    let failure: Error | null = null
     try {
       await this.#retry(() => this.#sync())
       const generation = host.ledger.get(identity).generation + 1
@@ -136,10 +136,12 @@ export class SegmentCommit {
       host.background('save the ledger', host.ledger.save())
       // A torn mark would leave the broker's replicas unproven after a power failure.
       if (this.#log.settings.ackAfter === 'fsync') host.journal.requestSync()
-      isDurable = true
+    } catch (error) {
+      failure = asError(error)
+      throw error
     } finally {
       this.#cancelTick?.()
-      this.#log.left({ isDurable })
+      this.#log.left(failure)
     }
   }
 

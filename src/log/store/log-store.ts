@@ -433,10 +433,11 @@ export class LogStore implements LogHost {
         if (onDelay !== undefined) onDelay(error)
         else if (attempt === 0)
           this.#telemetry.log('warn', 'truncation delayed', { error: String(error) })
-      }
-      await sleep(this.clock, RETRY_MS.start)
-      if (this.stopped || owner?.closed === true) {
-        throw new OperatingError('closed', 'Cannot change a log: it is closed')
+        await sleep(this.clock, RETRY_MS.start)
+        if (this.stopped || owner?.closed === true) {
+          const message = `Cannot change a log: it closed during a retry. ${error.message}`
+          throw new OperatingError('closed', message, error)
+        }
       }
     }
   }
