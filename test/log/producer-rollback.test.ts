@@ -5,6 +5,9 @@ import { offset } from '../../src/base/units.ts'
 import { snapshotBelow } from '../../src/log/state/producer-rollback.ts'
 import { UNLIMITED_PRODUCERS, decodeProducers } from '../../src/log/state/producer-snapshot.ts'
 import { Producers } from '../../src/log/state/producers.ts'
+import { makeMarker } from './batches.ts'
+import { CompactedFixture } from './compaction/fixture.ts'
+import { LogFixture, settings } from './fixture.ts'
 
 const batch = { baseSequence: 0, lastOffsetDelta: 0, transactional: true, maxTimestamp: 0 }
 
@@ -25,4 +28,43 @@ test('Producers.adoptNewer() takes over no transaction that it does not track', 
   const current = new Producers(UNLIMITED_PRODUCERS)
   expect(current.adoptNewer(repaired)).toBe(true)
   expect(current.describe()).toMatchObject([{ producerId: 1, transactionStart: -1 }])
+})
+
+test('A truncation keeps the sequence of a producer whose only local batch is a marker', async () => {
+  const bed = await CompactedFixture.fresh(settings())
+  const { log, harness } = bed
+  const producer = { producerId: 1, producerEpoch: 0 }
+  const commit = (coordinatorEpoch: number): void => {
+    const time = harness.clock.wallMs()
+    log.append(makeMarker({ ...producer, base: 0, time, commit: true, coordinatorEpoch }), time)
+  }
+  harness.startEpoch(0)
+  bed.append([['a', '1']], { ...producer, baseSequence: 0, transactional: true })
+  commit(0)
+  await bed.roll()
+  // A coordinator repeats its marker after a failover.
+  commit(1)
+  bed.append([['b', '2']])
+  await bed.roll()
+  await harness.run(log.dropArchivedBelow(offset(2)))
+  await harness.run(log.truncate(offset(3), 1))
+  expect(log.state.producers.check({ ...batch, ...producer, baseSequence: 1 }, false).code).toBe(0)
+})
+
+test('A restart after a truncation of the first local segment keeps the archived producers', async () => {
+  const old = await LogFixture.fresh()
+  const log = old.at(0)
+  old.startEpoch(0)
+  for (const producerId of [1, 2]) {
+    old.append(0, { producerId })
+    log.roll()
+  }
+  await old.run(log.persist())
+  await old.run(log.dropArchivedBelow(offset(1)))
+  await old.run(log.truncate(offset(1), 1))
+  old.clock.kill()
+  old.disk.kill()
+  const next = await LogFixture.open({ scheduler: old.scheduler, disk: old.disk }, old.models)
+  const retry = { ...batch, producerId: 1, producerEpoch: 0, transactional: false }
+  expect(next.at(0).state.producers.check(retry, false).duplicate).toBe(true)
 })

@@ -59,13 +59,17 @@ export function setTransactions(producers: Producers, spans: readonly Transactio
 
 /**
  * Adds the producers of `current` that `rebuilt` lacks because their batches below `end` are no
- * longer on local disk.
+ * longer on local disk. A producer that `rebuilt` knows only from a marker gets those batches too.
  */
 export function keepUnaffected(current: Producers, rebuilt: Producers, end: Offset): void {
+  const withoutBatches = [...rebuilt.parts.entries].filter(({ count }) => count === 0)
+  const marked = new Map(withoutBatches.map((entry) => [entry.producerId, entry]))
   for (const entry of current.parts.entries) {
-    if (rebuilt.has(entry.producerId)) continue
     const copy = entryBelow(entry, end)
-    if (copy.count > 0) rebuilt.adopt(copy)
+    if (copy.count === 0) continue
+    const known = marked.get(entry.producerId)
+    if (!rebuilt.has(entry.producerId)) rebuilt.adopt(copy)
+    else if (known?.epoch === entry.epoch) pushBelow(entry, end, known)
   }
 }
 
@@ -73,16 +77,21 @@ function entryBelow(entry: ProducerEntry, end: Offset): ProducerEntry {
   const copy = new ProducerEntry(entry.producerId, entry.touchedMs)
   copy.moveTo(entry.epoch)
   copy.coordinatorEpoch = entry.coordinatorEpoch
+  pushBelow(entry, end, copy)
+  if (copy.count === entry.count) copy.lastTimestamp = entry.lastTimestamp
+  else if (copy.count > 0) copy.lastTimestamp = copy.timestampAt(copy.count - 1)
+  return copy
+}
+
+/** Adds the batches of `entry` that end at or below `end` to the window of `into`. */
+function pushBelow(entry: ProducerEntry, end: Offset, into: ProducerEntry): void {
   for (let i = 0; i < entry.count && entry.endOffsetAt(i) <= end; i++) {
-    copy.lastTimestamp = entry.timestampAt(i)
-    copy.push(
+    into.push(
       entry.firstSequenceAt(i),
       entry.lastSequenceAt(i),
       entry.baseOffsetAt(i),
       entry.endOffsetAt(i),
-      copy.lastTimestamp,
+      entry.timestampAt(i),
     )
   }
-  if (copy.count === entry.count) copy.lastTimestamp = entry.lastTimestamp
-  return copy
 }

@@ -10,6 +10,7 @@ import { assert, must } from '../../base/assert.ts'
 import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
+import { Writer } from '../../base/writer.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 import { seedAt, transactionSeedAt } from '../partition/transactions.ts'
@@ -18,7 +19,7 @@ import { Segment } from '../segment/segment.ts'
 import { Lineage, cappedAt, type EpochStart } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
-import { decodeProducers } from '../state/producer-snapshot.ts'
+import { decodeProducers, encodeProducers } from '../state/producer-snapshot.ts'
 import { Producers } from '../state/producers.ts'
 import type { DamageFinder } from '../store/damage.ts'
 import { BALLAST_BYTES } from '../store/free-space.ts'
@@ -133,12 +134,26 @@ export async function prepareTruncation(
   const { endOffset, dataLength: position } = prefix.builder
   if (endOffset < localStart) return emptyAt(endOffset)
   keepUnaffected(state.producers, producers, endOffset)
+  const seeded = index === 0 && logStart < old.base && { seed: await seedOfFirst(log) }
   const bytes = await log.reading(old, 'truncation', old.bytes.fork(position))
   const segment = new Segment(host, { ...prefix, base: old.base, bytes, sealed: null })
   const isInFile = old.finished || old.bytes.issuedTo > position
   const change = isInFile ? ({ kind: 'truncate', segmentBase: old.base, position } as const) : null
-  const entry = { ...entryAt(endOffset), change }
+  const entry = { ...entryAt(endOffset), change, ...seeded }
   return { entry, producers, active: { segment, index }, starts: null }
+}
+
+/**
+ * The producers of the archived batches. The trailer of the first segment is their only other
+ * record on disk, and a truncation of that segment removes it.
+ */
+async function seedOfFirst(log: TruncatedLog): Promise<LedgerEntry['seed']> {
+  const { base } = must(log.segments[0], 'A log has a segment')
+  const producers = await storedBefore(log, 0)
+  keepUnaffected(log.state.producers, producers, base)
+  const to = new Writer(256)
+  encodeProducers(producers, to)
+  return { base, producers: to.bytes() }
 }
 
 /** Reads the producer state before segment `index`. If that is damaged, the state is empty. */
