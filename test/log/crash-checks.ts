@@ -10,6 +10,7 @@ import { Scheduler } from '../sim/clock.ts'
 import { SimDisk } from '../sim/disk.ts'
 import { joined } from './batches.ts'
 import { LogFixture, MODES, Model, TINY, settings } from './fixture.ts'
+import { openInShortage, type Machine } from './short-restarts.ts'
 import { Shortages, type ShortageShape } from './shortages.ts'
 
 const KIB = 1024
@@ -138,11 +139,11 @@ export async function runScenario(
         return Promise.resolve(!discardsFrames && !(keptAll && isCertain))
       }
       const at = { scheduler, disk: image, isSameBoot: keptAll, onLoss }
-      await checkImage(at, copies, sized, { keptAll, prng, counts })
+      await checkImage(at, copies, sized, { keptAll, prng, counts, shape: shape.shortages })
     }
     disk = images[chosen] as SimDisk
     if (life + 1 === shape.lives) return
-    const again = await LogFixture.open({ scheduler, disk }, known, sized)
+    const again = await open({ scheduler, disk }, known, sized, { prng, shape: shape.shortages })
     await checkStore(again, { keptAll: chosen === 1, counts })
     again.clock.kill()
     disk.kill()
@@ -241,13 +242,29 @@ interface CheckOptions {
   readonly counts: ScenarioCounts
 }
 
-async function checkImage(
-  at: { readonly scheduler: Scheduler; readonly disk: SimDisk },
+interface OpenOptions {
+  readonly prng: Prng
+  readonly shape: ShortageShape | undefined
+}
+
+/** Recovers a store, with transient errors if the scenario has them. */
+const open = (
+  at: Machine,
   models: Model[],
   options: LogStoreOptions,
-  how: CheckOptions & { readonly prng: Prng },
+  { prng, shape }: OpenOptions,
+) =>
+  shape === undefined
+    ? LogFixture.open(at, models, options)
+    : openInShortage(at, models, options, { prng, shape, clean: false })
+
+async function checkImage(
+  at: Machine,
+  models: Model[],
+  options: LogStoreOptions,
+  how: CheckOptions & OpenOptions,
 ): Promise<void> {
-  const harness = await LogFixture.open(at, models, options)
+  const harness = await open(at, models, options, how)
   await checkStore(harness, how)
   // Run the further checks on a quarter of the images, to leave time for more images.
   if (!how.prng.chance(0.25)) {

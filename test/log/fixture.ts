@@ -173,15 +173,18 @@ export class LogFixture {
 
   /** Opens a store on `disk` for the partitions of `models`; those in `left` stay closed. */
   static async open(
-    at: { readonly scheduler: Scheduler; readonly disk: Disk } & Omit<PreviousRun, 'clean'>,
+    at: Omit<PreviousRun, 'clean'> & {
+      readonly scheduler: Scheduler
+      readonly disk: Disk
+      readonly telemetry?: SimTelemetry
+    },
     models: Model[],
     options: FixtureOptions = TINY,
     clean = false,
     left: readonly number[] = [],
   ): Promise<LogFixture> {
-    const { scheduler, disk, ...run } = at
+    const { scheduler, disk, telemetry = new SimTelemetry(), ...run } = at
     const clock = new SimClock(scheduler)
-    const telemetry = new SimTelemetry()
     const failures: Error[] = []
     const isEncrypted = options.isEncrypted === true || encryptsFixtures()
     const view = isEncrypted ? encrypted(disk, entropyOf(scheduler)) : disk
@@ -198,7 +201,10 @@ export class LogFixture {
       },
       (error) => failures.push(error),
     )
-    const store = await scheduler.settle(opening)
+    const store = await scheduler.settle(opening).catch((error: unknown) => {
+      clock.kill()
+      throw error
+    })
     const harness = new LogFixture({ scheduler, clock, disk, models, store, telemetry, failures })
     for (const model of models) if (!left.includes(model.index)) await harness.log(model)
     return harness

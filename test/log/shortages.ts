@@ -15,6 +15,15 @@ export interface ShortageShape {
   readonly options: Partial<FixtureOptions>
   /** Receives the error and the kind of each call that fails. */
   readonly failed: string[]
+  /** Receives the name of each start, stop or compaction that fails, and similar events. */
+  note(event: string): void
+}
+
+/** Throws if the store has failed, or if it has taken a file for a damaged one. */
+export function expectNoDamage({ failures, telemetry }: LogFixture): void {
+  if (failures[0] !== undefined) throw failures[0]
+  const line = telemetry.lines.find(({ event }) => /damaged|quarantined/.test(event))
+  if (line !== undefined) throw new Error(`A healthy store logs ${JSON.stringify(line)}`)
 }
 
 /** The transient errors of one run of a store. */
@@ -61,10 +70,10 @@ export class Shortages {
 
   /** Ends the errors and waits. Throws unless all work is done, and the disk agrees with memory. */
   async recover(): Promise<void> {
-    const { store, scheduler, failures, models } = this.#harness
+    const { store, scheduler, models } = this.#harness
     this.#disk.faults.endShortages()
     await scheduler.advance(RECOVERY_MS)
-    if (failures[0] !== undefined) throw failures[0]
+    expectNoDamage(this.#harness)
     for (const { name } of this.#pending) throw new Error(`The operation '${name}' hangs`)
     if (store.full || store.pressed) throw new Error('The store takes no appends')
     for (const { index, settings } of models) {

@@ -15,7 +15,7 @@ export interface DiskCall {
 export type DiskFault = 'EIO' | 'ENOSPC' | 'EMFILE' | 'misdirect'
 
 /** The calls that can get each transient error. A failed sync of a file is never transient. */
-const SHORTAGES = [
+export const SHORTAGES = [
   { fault: 'ENOSPC', kinds: ['open', 'write', 'truncate', 'entries', 'syncDirectory'] },
   { fault: 'EMFILE', kinds: ['open', 'entries', 'syncDirectory'] },
 ] as const

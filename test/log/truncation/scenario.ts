@@ -13,6 +13,7 @@ import { Scheduler } from '../../sim/clock.ts'
 import { SimDisk } from '../../sim/disk.ts'
 import { filler, joined, makeBatch } from '../batches.ts'
 import { LogFixture, MODES, Model, TINY, partition, settings } from '../fixture.ts'
+import { closeInShortage, openInShortage, type Machine } from '../short-restarts.ts'
 import { Shortages, type ShortageShape } from '../shortages.ts'
 import type { History, Item, Loss } from './history.ts'
 import { bytesOf, countUpTo, emptyHistory, match, stateAfter } from './history.ts'
@@ -280,13 +281,16 @@ export async function runScenario(
   const models = replicas.map(({ model }) => model)
   let ending: (typeof ENDINGS)[number] = 'stop'
   for (let run = 0; ; run++) {
-    const isSameBoot: boolean = ending === 'kill'
-    const h = await LogFixture.open(
-      { scheduler, disk, isSameBoot },
-      models,
-      options,
-      ending === 'stop',
-    )
+    const machine: Machine = { scheduler, disk, isSameBoot: ending === 'kill' }
+    const clean: boolean = ending === 'stop'
+    const cutsPower = (): boolean => {
+      if (prng.chance(0.7)) return false
+      if (ending === 'kill') ending = 'power cut'
+      return true
+    }
+    const h: LogFixture = await (shape === undefined
+      ? LogFixture.open(machine, models, options, clean)
+      : openInShortage(machine, models, options, { shape, prng, clean, cutsPower }))
     for (const replica of replicas) await replica.recover(h, ending)
     if (run === RUNS) return h.close()
     if (runsFull) disk.faults.rates = { writeEnospc: 0.03 }
@@ -302,13 +306,16 @@ export async function runScenario(
     disk.faults.rates = {}
     ending = must(ENDINGS[prng.below(ENDINGS.length)], 'An ending')
     note(ending)
-    if (shortages !== undefined && (ending === 'stop' || prng.chance(0.3))) {
+    if (shortages !== undefined && prng.chance(0.4)) {
       await shortages.recover()
       for (const replica of replicas) await replica.checkLive(h)
     }
     disk.faults.endShortages()
     if (ending === 'stop' && runsFull) await scheduler.advance(2_000)
-    if (ending === 'stop') await h.close()
+    if (ending === 'stop' && shape === undefined) await h.close()
+    else if (ending === 'stop' && shape !== undefined) {
+      if (!(await closeInShortage(h, machine, { shape, prng }))) ending = 'kill'
+    }
     await scheduler.advance(0)
     const [error] = [...h.failures, ...replicas.flatMap(({ errors }) => errors)]
     if (error !== undefined) throw error as Error
