@@ -1,8 +1,10 @@
 // Tests starts and stops that meet a transient error. The simulation found these cases.
 import { expect, test } from 'vitest'
+import { Prng } from '../../src/base/prng.ts'
 import { offset } from '../../src/base/units.ts'
+import { Scheduler } from '../sim/clock.ts'
 import type { DiskCall } from '../sim/disk-faults.ts'
-import type { SimDisk } from '../sim/disk.ts'
+import { SimDisk } from '../sim/disk.ts'
 import { LogFixture, TINY } from './fixture.ts'
 
 /** Fails the calls that match with EMFILE, until the result is called. */
@@ -83,4 +85,16 @@ test('A failed stop writes no bytes of a log that could not yet leave the journa
   const next = await LogFixture.open({ scheduler, disk }, models, options)
   expect(next.store.damage.list()).toEqual([])
   expect(next.at(0).nextOffset).toBe(acked)
+})
+
+test('A first start that cannot write the ledger leaves a directory that opens', async () => {
+  const scheduler = new Scheduler()
+  const disk = new SimDisk(scheduler, new Prng(1))
+  const end = outage(disk, ({ kind, path }) => kind === 'open' && /ledger.*\.new$/.test(path))
+  const first = await LogFixture.open({ scheduler, disk }, []).catch(() => null)
+  first?.clock.kill()
+  disk.kill()
+  end()
+  const next = await LogFixture.open({ scheduler, disk }, [])
+  expect(next.telemetry.events).not.toContain('error the data directory is damaged')
 })

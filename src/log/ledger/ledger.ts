@@ -85,6 +85,8 @@ export class Ledger {
     else {
       // The entries keep their sequence, or each failed rewrite would leave a copy further behind.
       this.#sequence = Math.max(0, this.#sequence - 1)
+      // The journal's tip will claim that a ledger exists, so the first write must not be skipped.
+      if (file === undefined) this.#required = ++this.#updates
       await this.#rewriteBoth()
     }
     // A crash between the two writes leaves one copy a step behind.
