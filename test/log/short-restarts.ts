@@ -1,7 +1,6 @@
 // Starts and stops a store while its disk has transient errors. A start or a stop may fail with
 // such an error, but it must end, and it must not take a healthy file for a damaged one. The
 // callers check the records.
-import { OperatingError } from '../../src/base/errors.ts'
 import type { Prng } from '../../src/base/prng.ts'
 import type { PreviousRun, StoreLoss } from '../../src/log/recovery/store-loss.ts'
 import { isTransient } from '../../src/log/store/free-space.ts'
@@ -104,7 +103,7 @@ export async function openInShortage(
 }
 
 const hasTransientCause = (error: unknown): boolean =>
-  error instanceof OperatingError && (isTransient(error) || hasTransientCause(error.cause))
+  isTransient(error) || (error instanceof Error && hasTransientCause(error.cause))
 
 /** Closes a store. Returns whether it stopped cleanly. The errors have ended when this returns. */
 export async function closeInShortage(
