@@ -62,7 +62,7 @@ test('A late removal spares the file of the next compaction', async () => {
   await bed.harness.settle()
   const job = bed.job()
   while (await bed.harness.run(job.step()))
-    if ((await filesOf(bed)).includes('0.cleaned')) await bed.harness.scheduler.advance(2_000)
+    if (job.stats.bytesWritten > 0) await bed.harness.scheduler.advance(2_000)
   expect(await filesOf(bed)).toEqual(['0.seg'])
 })
 
