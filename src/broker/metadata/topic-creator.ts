@@ -2,6 +2,8 @@
 // retriable error in the meantime, while gateways await the result. Concurrent requests for a topic
 // share one creation, and the number in flight is bounded.
 import { assert } from '../../base/assert.ts'
+import { ErrorCode } from '../../base/error-codes.ts'
+import { KafkaError } from '../../base/errors.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { CreatedTopic, NewTopic } from '../../cluster/decide/topics.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
@@ -31,6 +33,12 @@ export interface TopicCreatorDeps {
   readonly brokerCount: () => number
   /** Supervises a promise. A failure is logged under `name` and is not fatal. */
   readonly background: (name: string, work: Promise<unknown>) => void
+}
+
+/** A cluster without a controller reports that itself, and the client asks again. */
+function unlessRetried(error: unknown): void {
+  const code = error instanceof KafkaError ? error.code : null
+  if (code !== ErrorCode.REQUEST_TIMED_OUT && code !== ErrorCode.NOT_CONTROLLER) throw error
 }
 
 /** Creates topics in the background. */
@@ -65,7 +73,7 @@ export class TopicCreator {
       for (const name of started) this.#pending.delete(name)
     })
     for (const name of started) this.#pending.set(name, work)
-    this.#deps.background('auto-create topics', work)
+    this.#deps.background('auto-create topics', work.catch(unlessRetried))
   }
 
   /** Creates one topic and returns the result, or null if too many creations are in flight. */

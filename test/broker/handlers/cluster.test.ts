@@ -132,6 +132,15 @@ describe('TopicCreator', () => {
     expect(made.image().topicByName('a')?.partitions.size).toBe(4)
   })
 
+  it('leaves the lack of a controller to the client, which retries', async () => {
+    const error = new KafkaError(ErrorCode.REQUEST_TIMED_OUT, 'The cluster has no controller')
+    const made = world()
+    made.controller.createTopics = () => Promise.reject(error)
+    const { creator, settled } = creatorOf(made)
+    await expect(creator.createOne('a')).rejects.toBe(error)
+    await expect(settled()).resolves.toHaveLength(1)
+  })
+
   it('skips unused internal topics', () => {
     const { creator, work } = creatorOf(world())
     creator.create(['__transaction_state', '__share_group_state'])
