@@ -277,7 +277,13 @@ export class PartitionView {
           ? this.read(read.nextOffset, limits)
           : this.#unlessInDoubt(read, from)
       },
-      (error: unknown) => this.#readFailure(error, from),
+      // A follower can miss a deletion that the archive knows. Only the leader can adopt that.
+      (error: unknown) =>
+        this.#state.lead === null &&
+        this.log.logStart <= from &&
+        from < (tier.manifest?.logStart ?? 0)
+          ? failedRead(ErrorCode.NOT_LEADER_OR_FOLLOWER, from)
+          : this.#readFailure(error, from),
     )
   }
 

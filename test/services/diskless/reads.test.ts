@@ -57,6 +57,28 @@ test("only the leader's log start puts an offset out of range at a stand-in", ()
     expect(await valuesOf({ ...site, client: near })).toEqual(['b', 'c'])
   }))
 
+test('a stand-in that has missed a deletion does not blame the archive', () =>
+  withFixture({ configs: PROMPT }, async (site) => {
+    const { cluster, client, topic } = site
+    for (const value of ['a', 'b', 'c']) {
+      await client.produce(topic, [value])
+      await cluster.until(() => packsOf(site).length === 0)
+    }
+    const { log } = must(
+      cluster.machine(2).broker.partitions?.byId(topic.topicId)?.replicas[0],
+      '2',
+    )
+    await cluster.until(() => log.localStart > 0)
+    // An isolated leader can trim the archive alone.
+    const leader = cluster.machine(1).broker.partitions?.byId(topic.topicId)?.replicas[0]
+    log.advanceLogStart = () => new Promise(() => undefined)
+    await must(leader, 'A leader').log.advanceLogStart(offset(2))
+    await cluster.sleep(5000)
+    const { errorCode } = await clientNear(site, 2).fetchFrom(2, topic, 0)
+    expect(cluster.logged('cannot read')).toEqual([])
+    expect(errorCode).toBe(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }))
+
 test('client.rack leads to the replica of the zone, also for archived records', () =>
   withFixture({ configs: PROMPT }, async (site) => {
     const { cluster, client, topic } = site
