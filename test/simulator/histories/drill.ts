@@ -12,7 +12,7 @@ import { SimCluster } from '../cluster.ts'
 import { pick } from '../plan.ts'
 import { TOOLS } from '../records.ts'
 import { restoreMachine } from '../restored.ts'
-import { Line, VALUE, type Family } from './line.ts'
+import { Line, valuesIn, type Family } from './line.ts'
 import { Services } from './services.ts'
 
 /** The time after which the bucket has the order of a record. */
@@ -91,8 +91,6 @@ async function createTopics({ cluster, family }: Line): Promise<void> {
 /** Looks at the bytes of the objects, so it shares nothing with the collector's proofs. */
 function watchDeletions(drill: Drill): void {
   const { cluster, family } = drill.line
-  const valuesIn = (bytes: Uint8Array): string[] =>
-    new TextDecoder('latin1').decode(bytes).match(VALUE) ?? []
   const isSegment = (key: string): boolean => /segment/i.test(kindOf(key) ?? '')
   // The disk of its uploader still has the records of a segment that no head has listed.
   const listed = new Set<string>()

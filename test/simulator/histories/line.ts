@@ -30,8 +30,15 @@ export interface Family {
   services?: { write(line: Line): Promise<void>; watch(line: Line): void }
 }
 
-/** Matches the values of a family in any bytes. */
-export const VALUE = /<\d+>/g
+/** Finds the values of a family in records. Checksums and ids can look like a bare value. */
+export const valuesIn = (bytes: Uint8Array): string[] =>
+  [
+    ...Buffer.from(bytes)
+      .toString('latin1')
+      .matchAll(/(.)(<\d+>)\0/gs),
+  ]
+    .filter(([, length = '', value = '']) => length.charCodeAt(0) === 2 * value.length)
+    .map(([, , value = '']) => value)
 
 /** One history. */
 export class Line {
