@@ -495,7 +495,8 @@ export class ReplicaLog implements CoreLog {
     if (firstEnd <= this.#wantedLogStart) return log.dropSegmentsBelow(log.logStart)
     if (firstEnd > this.#wantedLocalStart || !this.hasArchive) return null
     // Crash recovery reads producers and epochs from the newest sealed segment.
-    const limit = Math.min(this.#wantedLocalStart, log.newestSealed?.base ?? 0)
+    const newest = log.newestSealedBelow(this.reportedHighWatermark)
+    const limit = Math.min(this.#wantedLocalStart, newest?.base ?? 0)
     return firstEnd <= limit && this.purgedTo <= limit ? log.dropArchivedBelow(offset(limit)) : null
   }
 }

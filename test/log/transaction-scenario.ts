@@ -9,7 +9,6 @@ import { viewOf } from '../../src/log/compaction/cleaner.ts'
 import { Compactor } from '../../src/log/compaction/compactor.ts'
 import { planCompaction } from '../../src/log/compaction/plan.ts'
 import type { PartitionLog } from '../../src/log/partition/partition-log.ts'
-import { WINDOW_BATCHES } from '../../src/log/state/producer-entry.ts'
 import { endTransactionMarker } from '../../src/record/control.ts'
 import { build, utf8 } from '../record/support.ts'
 import { Scheduler } from '../sim/clock.ts'
@@ -101,7 +100,7 @@ class Partition {
   async #truncate(log: PartitionLog): Promise<void> {
     const loose = this.entries.filter(({ base }) => base >= this.highWatermark)
     const cut = loose[this.#prng.below(Math.max(1, loose.length))]?.base
-    if (cut === undefined || this.#mayForget(log, cut)) return
+    if (cut === undefined) return
     this.#cut = cut
     try {
       await log.truncate(offset(cut), log.state.lineage.epochAt(offset(cut)) ?? -1)
@@ -112,25 +111,13 @@ class Partition {
     }
   }
 
-  /**
-   * A known limit: after a truncation of its first local segment, a log knows a producer's archived
-   * batches only if they were still among its last five.
-   */
-  #mayForget({ segments, logStart }: PartitionLog, cut: number): boolean {
-    const { base, end } = must(segments[0], 'A segment')
-    if (cut >= end || logStart >= base) return false
-    const local = this.entries.filter((entry) => entry.base >= base && entry.sequence >= 0)
-    const byProducer = Map.groupBy(local, ({ producerId }) => producerId)
-    return [...byProducer.values()].some(({ length }) => length >= WINDOW_BATCHES)
-  }
-
   /** Drops archived segments, or advances the log start. */
   async #delete(log: PartitionLog): Promise<void> {
     const { model } = this
     const stable = lastStable(this)
     if (model.settings.compaction === null && this.#prng.chance(0.7)) {
-      // A broker keeps the newest sealed segment, which has the producers.
-      const limit = Math.min(stable, log.newestSealed?.base ?? 0)
+      // A broker keeps the newest sealed and committed segment, which has the producers.
+      const limit = Math.min(stable, log.newestSealedBelow(this.highWatermark)?.base ?? 0)
       const to = log.segments.findLast(({ end }) => end <= limit)?.end ?? 0
       model.localStartAsked = Math.max(model.localStartAsked, to)
       return log.dropArchivedBelow(offset(to))

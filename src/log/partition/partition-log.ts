@@ -210,9 +210,13 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return must(this.segments.at(-1), 'A partition log has an active segment')
   }
 
-  /** The last segment before the first unsealed one. A seal ends after its roll, or much later. */
-  get newestSealed(): Segment | undefined {
-    return this.segments[this.segments.findIndex(({ sealed }) => sealed === null) - 1]
+  /**
+   * The last segment whose trailer has the producers and will stay. A seal ends after its roll, or
+   * much later, and a truncation above `committed` would remove it again.
+   */
+  newestSealedBelow(committed: number): Segment | undefined {
+    const open = this.segments.findIndex(({ sealed, end }) => sealed === null || end > committed)
+    return this.segments[open - 1]
   }
 
   /** Total size of the batches in all local segments. */

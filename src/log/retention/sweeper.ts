@@ -235,7 +235,7 @@ export class RetentionSweeper {
     const local = log.settings.archive
     // Keep the newest sealed segment. Crash recovery reads producers and epochs from it.
     // Without them, the broker would accept the retry of an archived batch as new.
-    const newest = log.newestSealed
+    const newest = log.newestSealedBelow(limit)
     if (archivedEnd === null || local === null || newest === undefined) return 0
     const { localRetentionBytes: retentionBytes, localRetentionMs: retentionMs } = local
     const settings = { deletes: true, retentionBytes, retentionMs }

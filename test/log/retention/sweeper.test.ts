@@ -250,9 +250,13 @@ describe('RetentionSweeper', () => {
     sweeper.start()
     await scheduler.advance(CHECK_MS + 100)
     expect([log.logStart, log.localStart, log.segments[0]?.base]).toEqual([0, 2, 2])
+    // A truncation can remove the trailers above the high watermark, so an earlier one stays.
+    archiveState.archivedEnd = offset(4)
+    here.limits.set(log, 4)
+    await scheduler.advance(CHECK_MS + 100)
+    expect(log.localStart).toBe(3)
     // Retention may pass the end of the archive, but not the high watermark.
     archiveState.expired = 5
-    here.limits.set(log, 4)
     await scheduler.advance(CHECK_MS + 100)
     expect([log.logStart, log.localStart, log.segments[0]?.base]).toEqual([4, 4, 4])
     expect(here.moved).toEqual([4])
