@@ -85,7 +85,7 @@ export class IncompleteReplicas {
   #nextStart = this.#start
   #marks = new Map<string, Mark>()
   #levels = new Map<string, AckAfter>()
-  /** The topics that had unsynced records when the last process crashed. */
+  /** The topics in whose logs an earlier process may have left unsynced records. */
   #torn = new Set<string>()
   #writing: Promise<unknown> = Promise.resolve()
   /** The write that has not started yet. All changes until then share it. */
@@ -110,7 +110,7 @@ export class IncompleteReplicas {
     const recent = [...known.slice(2 - INCARNATIONS_MAX), registered ?? incarnation, incarnation]
     this.#marks = new Map(found?.incomplete.map((key) => [key, found.marks?.[key] ?? 'lost']))
     this.#levels = new Map(Object.entries(found?.levels ?? {}))
-    this.#torn = new Set(wasClean ? [] : this.#levels.keys())
+    this.#torn = new Set(this.#levels.keys())
     this.#start = { bootId: found?.bootId ?? null, diskId: found?.diskId ?? 0, incarnations: known }
     this.#nextStart = { bootId, diskId, incarnations: [...new Set(recent)] }
     const isOtherDisk = found?.diskId !== diskId && !restart.isLogRebuilt
@@ -167,11 +167,17 @@ export class IncompleteReplicas {
     void this.#save()
   }
 
-  /** Replaces the marks, and durably records them together with this start. */
-  recordStart(marks: readonly (readonly [PartitionIdentity, Mark])[]): Promise<void> {
+  /**
+   * Replaces the marks, and durably records them together with this start. The topics in `unopened`
+   * may still have torn logs, so the next process must not take them for synced ones.
+   */
+  recordStart(
+    marks: readonly (readonly [PartitionIdentity, Mark])[],
+    unopened: readonly string[] = [],
+  ): Promise<void> {
     this.#marks = new Map(marks.map(([partition, mark]) => [keyOf(partition), mark]))
     this.#start = this.#nextStart
-    this.#levels.clear()
+    this.#levels = new Map(unopened.map((topicId) => [topicId, 'write']))
     return this.#save()
   }
 

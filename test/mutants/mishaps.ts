@@ -213,6 +213,18 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.#torn.has(partition.topicId)',
     'false',
   ),
+  'restart-forgets-torn-log': testedIn('simulator/regressions')(
+    'A torn log opens after a further',
+    'broker/partitions/startup',
+    'this.#unopenedTopics())',
+    '[])',
+  ),
+  'fsync-overlooks-closed-log': testedIn('simulator/regressions')(
+    'A torn log opens after a further',
+    'broker/partitions/partitions',
+    '(await this.replica(topic, index))',
+    'undefined',
+  ),
   'retention-starts-before-logs': testedIn('services/links/rewind-crash')(
     'A clock that is years ahead',
     'broker/partitions/maintenance',

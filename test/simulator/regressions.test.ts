@@ -386,3 +386,38 @@ test('A sole replica opens if its topic gets fsync right after a power cut', asy
     })
   }
 })
+
+test.each([
+  ['kill', 'before'],
+  ['kill', 'after'],
+  ['stop', 'before'],
+  ['stop', 'after'],
+] as const)('A torn log opens after a further %s, with a change to fsync %s it', (end, when) =>
+  SimCluster.run({ seed: 4, brokers: 1 }, async (cluster) => {
+    const { client } = cluster
+    const machine = cluster.machine(1)
+    const write = async (topic: Scenario['topic'], count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) await client.produce(topic, ['x'.repeat(20_000)])
+    }
+    // These partitions open first.
+    await client.createTopic('many', { replicas: Array.from({ length: 500 }, () => [1]) })
+    const topic = await client.createTopic('orders', { configs: UNFLUSHED })
+    await write(topic, 1)
+    await write(await client.createTopic('other'), 200)
+    await write(topic, 59)
+    machine.powerCut()
+    await machine.start()
+    if (when === 'before') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+    await machine[end]()
+    await machine.start()
+    if (when === 'after') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+    await cluster.sleep(5000)
+    expect(cluster.logged('cannot read')).toEqual([])
+    await write(topic, 1)
+    // The earlier level has ended.
+    const warnings = cluster.logged('acknowledged records may be lost').length
+    machine.powerCut()
+    await machine.start()
+    expect(cluster.logged('acknowledged records may be lost')).toHaveLength(warnings)
+  }),
+)

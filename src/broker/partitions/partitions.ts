@@ -612,7 +612,11 @@ export class Partitions {
   async #raiseLevel(topicId: string, { ackAfter }: TopicSettings): Promise<void> {
     const isWanted = (): boolean =>
       this.#isRunning && this.#topicSettings(topicId)?.ackAfter === ackAfter
-    for (const replica of this.#topics.get(topicId)?.replicas ?? []) {
+    const topic = this.byId(topicId)
+    if (topic === null) return
+    for (const index of this.image().topicById(topicId)?.partitions.keys() ?? []) {
+      // A log that has not been opened since a crash still has its holes.
+      const replica = topic.replicas[index] ?? (await this.replica(topic, index))
       if (replica === undefined) continue
       const { log } = replica
       // A log leaves `memory` mode after a sync of its own.

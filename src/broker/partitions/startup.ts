@@ -100,7 +100,6 @@ export class RestartMarks {
    */
   async openTorn(store: LogStore): Promise<void> {
     const { image, settings } = this.#deps
-    if (this.#damage === 'none') return
     for (const topic of image.allTopics()) {
       if (this.incomplete.levelOf(topic.id) === 'fsync') continue
       const own = logSettings(topicSettingsOf(image, settings, topic), settings)
@@ -154,7 +153,7 @@ export class RestartMarks {
     }
     this.#warnOfReuse()
     this.#warnOfCopy()
-    await incomplete.recordStart(marks)
+    await incomplete.recordStart(marks, this.#unopenedTopics())
     if (incomplete.file.damaged !== null) registry.restored(incomplete.file.damaged)
     for (const file of this.#dropped) registry.dropped(file)
     if (marks.length > 0) {
@@ -163,6 +162,16 @@ export class RestartMarks {
         partitions: marks.length,
       })
     }
+  }
+
+  /** The unsynced topics that `openTorn` leaves out, and whose sole replicas open only on use. */
+  #unopenedTopics(): string[] {
+    const { image, settings } = this.#deps
+    const isUnopened = ({ id, configs, partitions }: TopicImage): boolean =>
+      this.incomplete.levelOf(id) !== 'fsync' &&
+      settings.topic(configs).ackAfter !== 'fsync' &&
+      [...partitions.values()].some((partition) => isSoleReplica(partition, settings.broker.nodeId))
+    return [...image.allTopics()].filter(isUnopened).map(({ id }) => id)
   }
 
   /** Whether the last stop may have taken records, by the topic's setting or an earlier one. */
