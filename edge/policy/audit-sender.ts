@@ -19,6 +19,8 @@ import { EVENTS_MAX, GATEWAY_PATHS, type CountedEvent } from './messages.ts'
 const LINGER_MS = 500
 /** Maximum requests in flight. */
 const SENDS_MAX = 4
+/** Time limit of the stop's delivery. It allows the failover from one hung broker. */
+const STOP_MS = 8_000
 
 /** Dependencies of AuditSender. */
 export interface AuditSenderDeps {
@@ -73,7 +75,9 @@ export class AuditSender implements Audit {
     if (this.#principal === null) return
     const stop = this.#mark('GatewayStop')
     this.#principal = null
-    await this.#deliver([stop])
+    const timeUp = new AbortController()
+    const cancel = this.#deps.clock.after(STOP_MS, () => timeUp.abort())
+    await this.#deliver([stop], { signal: timeUp.signal }).finally(cancel)
   }
 
   #mark(action: string): CountedEvent {
@@ -97,8 +101,8 @@ export class AuditSender implements Audit {
     this.#sends.delete(send)
   }
 
-  async #deliver(events: readonly CountedEvent[]): Promise<void> {
-    if (!(await this.#send(events, {}))) this.#log(events)
+  async #deliver(events: readonly CountedEvent[], call: Call = {}): Promise<void> {
+    if (!(await this.#send(events, call))) this.#log(events)
   }
 
   /** Returns whether a broker has taken the events. */

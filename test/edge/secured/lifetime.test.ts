@@ -246,6 +246,19 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     expect(new Set(await started()).size).toBe(2)
   })
 
+  it('a gateway stops in time although no broker answers its stop', async () => {
+    const brokerFetch: Fetch = (url, init) =>
+      typeof init.body === 'string' && init.body.includes('GatewayStop')
+        ? new Promise((_, reject) => init.signal?.addEventListener('abort', reject))
+        : fetch(url, init)
+    const gateway = stage.gateway({ brokerFetch })
+    expect(await statusOf(gateway(basic('alice'), READ))).toBe(200)
+    const startMs = performance.now()
+    await gateway.close()
+    expect(performance.now() - startMs).toBeLessThan(20_000)
+    expect(stage.lines).toContainEqual(expect.objectContaining({ action: 'GatewayStop' }))
+  })
+
   it('the client logs in with a password', async () => {
     const login = { user: 'alice', password: passwordOf('alice') }
     expect(await connect({ url: stage.url, login }).topics()).toContainEqual(
