@@ -237,6 +237,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'log.listener === null',
     'false',
   ),
+  'late-log-counts-as-backfill': testedIn('simulator/late-logs')(
+    'A clock that is years ahead',
+    'log/retention/trusted-time',
+    'isPartial || !isBackfill',
+    '!isBackfill',
+  ),
   'added-partition-replaces-records': restore(
     'are set aside for a partition',
     'tier/rewind/earlier-life',

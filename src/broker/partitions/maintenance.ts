@@ -56,11 +56,13 @@ export class Maintenance {
 
   async #open(): Promise<void> {
     let opened = 0
+    let isPartial = false
     for (const topic of [...this.#partitions.image().allTopics()]) {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
         if (entry !== null) await this.#openLog(entry, index)
+        isPartial ||= this.#partitions.hasFailed(topic.id, index)
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }
@@ -74,7 +76,7 @@ export class Maintenance {
     const stamped = (): ReadonlySet<string> => stampedTopics(this.#partitions.image(), settings)
     const partitions = (): Iterable<SweptReplica> => sweptPartitions(this.#partitions, stamped())
     const logs = (): Iterable<SweptPartition> => sweptLogs(this.#partitions, stamped())
-    const shared = { clock, telemetry, background, partitions, resumed }
+    const shared = { clock, telemetry, background, partitions, resumed, isPartial }
     const sweeper = new RetentionSweeper({ ...shared, partitions: logs }, { checkMs })
     const round = async (): Promise<void> => {
       const reached = sweeper.reached(checkMs)

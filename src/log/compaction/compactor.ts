@@ -52,6 +52,8 @@ export interface CompactorDeps {
   background(name: string, work: Promise<void>): void
   /** The times that the last process had reached. */
   readonly resumed?: RecordTimes
+  /** Whether a log has failed to open before `start`. */
+  readonly isPartial?: boolean
 }
 
 /** Resource limits of a Compactor. They are reread on each use. */

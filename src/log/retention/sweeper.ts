@@ -47,6 +47,8 @@ export interface SweeperDeps {
   background(name: string, work: Promise<void>): void
   /** The times that the last process had reached. */
   readonly resumed?: RecordTimes
+  /** Whether a log has failed to open before `start`. */
+  readonly isPartial?: boolean
 }
 
 /** Limits per slice on partitions visited and segments deleted. */
@@ -292,8 +294,9 @@ const unlessClosed = (log: PartitionLog, work: Promise<unknown>): Promise<unknow
 /** Samples the clocks and the newest record timestamps for TrustedTime. */
 export function* sampleTime(
   partitions: Iterable<Pick<SweptPartition, 'log' | 'isStampedHere'>>,
-  { clock, resumed = NO_TIMES }: Pick<SweeperDeps, 'clock' | 'resumed'>,
+  deps: Pick<SweeperDeps, 'clock' | 'resumed' | 'isPartial'>,
 ): Steps<TimeSample> {
+  const { clock, resumed = NO_TIMES, isPartial = false } = deps
   const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()]
   let newestMs = -1
   let stampedMs = -1
@@ -309,7 +312,7 @@ export function* sampleTime(
     ownMs >= 0 && savedMs <= wallMs + FUTURE_MAX_MS ? Math.max(ownMs, savedMs) : ownMs
   newestMs = aged(newestMs, resumed.newestMs)
   stampedMs = aged(stampedMs, resumed.stampedMs)
-  return { wallMs, monotonicMs, newestMs, stampedMs }
+  return { wallMs, monotonicMs, newestMs, stampedMs, isPartial }
 }
 
 /** Returns a log's newest timestamp. Checks two segments because the active one may be empty. */

@@ -50,6 +50,8 @@ export interface TimeSample {
   readonly newestMs: number
   /** The newest broker-assigned timestamp. */
   readonly stampedMs?: number
+  /** Whether the first sample may have lacked a log, whose records are then no backfill. */
+  readonly isPartial?: boolean
 }
 
 /** A clock offset (wall time minus monotonic time) that was trusted for a period. */
@@ -72,11 +74,11 @@ export class TrustedTime {
 
   /** Records a sample. The interval between two samples uses the lower of their offsets. */
   observe(sample: TimeSample): void {
-    const { wallMs, monotonicMs, newestMs, stampedMs = -1 } = sample
+    const { wallMs, monotonicMs, newestMs, stampedMs = -1, isPartial = false } = sample
     assert(monotonicMs >= this.#monotonicMs, 'Monotonic time does not go back')
     const clockMs = wallMs - monotonicMs
     const isBackfill = this.#periods.length > 0 && wallMs - newestMs > BACKFILL_AGE_MS
-    if (this.#newestMs !== null || !isBackfill)
+    if (this.#newestMs !== null || isPartial || !isBackfill)
       this.#newestMs = raiseOffset(this.#newestMs, newestMs, sample)
     this.#stampedMs = raiseOffset(this.#stampedMs, stampedMs, sample)
     this.#recordOffset(Math.min(clockMs, this.#newestMs ?? this.#stampedMs ?? clockMs), monotonicMs)
