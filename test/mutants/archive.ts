@@ -229,6 +229,12 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'isTransient(error)',
     'false',
   ),
+  'eviction-hides-transaction': testedIn('log/spanning')(
+    'readSpanning() does not take an evicted segment',
+    'log/truncation/spanning',
+    'isClosed(error)',
+    'false',
+  ),
   'join-spins-on-truncation': testedIn('log/disk-full')(
     'a log that leaves memory mode waits',
     'log/partition/partition-log',

@@ -1,6 +1,6 @@
 // Reads the transactions that were open at an offset. Memory forgets a committed one, but a rewind
 // can take its marker back. A log that starts inside it must then know where it began.
-import { OperatingError, isDamage } from '../../base/errors.ts'
+import { OperatingError, isClosed, isDamage } from '../../base/errors.ts'
 import type { Offset } from '../../base/units.ts'
 import type { TransactionalLog } from '../partition/transactions.ts'
 import type { TransactionSpan } from '../state/open-transactions.ts'
@@ -23,7 +23,7 @@ export const maySpan = ({ logStart, settings, state }: SpannedLog, at: Offset): 
 
 /**
  * Returns the transactions that span the local offset `at`, or none if a file is unreadable. Throws
- * transient errors, because callers store the answer.
+ * transient errors, and `closed` if a segment goes meanwhile, because callers store the answer.
  */
 export async function readSpanning(log: SpannedLog, at: Offset): Promise<TransactionSpan[]> {
   const { host, state, segments } = log
@@ -43,7 +43,7 @@ export async function readSpanning(log: SpannedLog, at: Offset): Promise<Transac
             .producers
     return producers.parts.open.spans.filter(({ markerOffset }) => markerOffset < 0)
   } catch (error) {
-    if (isTransient(error)) throw error
+    if (isTransient(error) || isClosed(error)) throw error
     if (error instanceof OperatingError || isDamage(error)) return []
     throw error
   }
