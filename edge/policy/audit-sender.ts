@@ -19,6 +19,8 @@ import { EVENTS_MAX, GATEWAY_PATHS, type CountedEvent } from './messages.ts'
 const LINGER_MS = 500
 /** Maximum requests in flight. */
 const SENDS_MAX = 4
+/** Time limit of the start's delivery, for which a reload of the policy waits. */
+const START_MS = 5_000
 /** Time limit of the stop's delivery. It allows the failover from one hung broker. */
 const STOP_MS = 8_000
 
@@ -64,9 +66,9 @@ export class AuditSender implements Audit {
   }
 
   /** Records the start, unless a broker has already taken it. It never fails. */
-  async start(call: Call): Promise<void> {
+  async start(): Promise<void> {
     if (this.#hasStarted || this.#deps.isolated) return
-    this.#hasStarted = await this.#send([this.#mark('GatewayStart')], call)
+    this.#hasStarted = await this.#sendWithin(START_MS, this.#mark('GatewayStart'))
   }
 
   /** Delivers all remaining events, and then records the stop. */
@@ -75,9 +77,13 @@ export class AuditSender implements Audit {
     if (this.#principal === null) return
     const stop = this.#mark('GatewayStop')
     this.#principal = null
+    if (!(await this.#sendWithin(STOP_MS, stop))) this.#log([stop])
+  }
+
+  #sendWithin(timeoutMs: number, event: CountedEvent): Promise<boolean> {
     const timeUp = new AbortController()
-    const cancel = this.#deps.clock.after(STOP_MS, () => timeUp.abort())
-    await this.#deliver([stop], { signal: timeUp.signal }).finally(cancel)
+    const cancel = this.#deps.clock.after(timeoutMs, () => timeUp.abort())
+    return this.#send([event], { signal: timeUp.signal }).finally(cancel)
   }
 
   #mark(action: string): CountedEvent {
@@ -101,8 +107,8 @@ export class AuditSender implements Audit {
     this.#sends.delete(send)
   }
 
-  async #deliver(events: readonly CountedEvent[], call: Call = {}): Promise<void> {
-    if (!(await this.#send(events, call))) this.#log(events)
+  async #deliver(events: readonly CountedEvent[]): Promise<void> {
+    if (!(await this.#send(events, {}))) this.#log(events)
   }
 
   /** Returns whether a broker has taken the events. */

@@ -34,7 +34,7 @@ export interface PolicyCacheDeps {
   /** The maximum age of a snapshot whose policy counts as current. */
   readonly snapshotAgeMsMax: () => number
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>
-  readonly audit: Audit & { start(call: Call): Promise<void> }
+  readonly audit: Audit & { start(): Promise<void> }
   readonly log: Telemetry['log']
   /** Whether requests must not await each other's I/O. */
   readonly isolated: boolean
@@ -95,7 +95,7 @@ export class PolicyCache {
     })
     try {
       if (!(await this.#fromBrokers(call(), startMs))) await this.#fromBucket(call())
-      else if (this.#held?.policy.audit === audit) await audit.start(call())
+      else if (this.#held?.policy.audit === audit) await audit.start()
       this.#confirmedMs = Math.max(this.#confirmedMs, startMs)
       if (this.#isFailing) log('info', 'access rules are available again', {})
       this.#isFailing = false

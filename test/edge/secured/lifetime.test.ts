@@ -246,16 +246,16 @@ describe('on a secured cluster', { timeout: 60_000 }, () => {
     expect(new Set(await started()).size).toBe(2)
   })
 
-  it('a gateway stops in time although no broker answers its stop', async () => {
+  it('a gateway serves and stops in time although no broker answers its events', async () => {
     const brokerFetch: Fetch = (url, init) =>
-      typeof init.body === 'string' && init.body.includes('GatewayStop')
+      typeof init.body === 'string' && init.body.includes('GatewaySt')
         ? new Promise((_, reject) => init.signal?.addEventListener('abort', reject))
         : fetch(url, init)
     const gateway = stage.gateway({ brokerFetch })
-    expect(await statusOf(gateway(basic('alice'), READ))).toBe(200)
     const startMs = performance.now()
+    expect(await statusOf(gateway(basic('alice'), READ))).toBe(200)
     await gateway.close()
-    expect(performance.now() - startMs).toBeLessThan(20_000)
+    expect(performance.now() - startMs).toBeLessThan(30_000)
     expect(stage.lines).toContainEqual(expect.objectContaining({ action: 'GatewayStop' }))
   })
 
