@@ -234,8 +234,8 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'retention-overlooks-waiting-log': testedIn('services/links/rewind-crash')(
     'A log whose rewind waits for space',
     'broker/partitions/maintenance',
-    'log.listener === null',
-    'false',
+    'isWaiting || this.#partitions.hasFailed',
+    'this.#partitions.hasFailed',
   ),
   'late-log-counts-as-backfill': testedIn('simulator/late-logs')(
     'A clock that is years ahead',

@@ -1,6 +1,6 @@
 // Background maintenance of partitions. After startup it opens existing partitions one at a time,
 // yielding to clients. It then runs retention, compaction and the release of idle logs' resources.
-import { offset, type Offset } from '../../base/units.ts'
+import type { Offset } from '../../base/units.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
 import { isHiddenTopic } from '../../cluster/topic-name.ts'
 import type { Settings } from '../../config/settings.ts'
@@ -61,8 +61,8 @@ export class Maintenance {
       for (const { index } of topic.partitions.values()) {
         if (this.#closed) return
         const entry = this.#partitions.byId(topic.id)
-        if (entry !== null) await this.#openLog(entry, index)
-        isPartial ||= this.#partitions.hasFailed(topic.id, index)
+        const isWaiting = entry !== null && (await this.#openLog(entry, index))
+        isPartial ||= isWaiting || this.#partitions.hasFailed(topic.id, index)
         if (++opened % OPENED_MAX === 0) await sleep(this.#ports.clock, PAUSE_MS)
       }
     }
@@ -73,11 +73,10 @@ export class Maintenance {
     const { clock, telemetry, tools, settings } = this.#ports
     const checkMs = settings.broker.retentionCheckMs
     const background = (name: string, work: Promise<void>): void => store.background(name, work)
-    const stamped = (): ReadonlySet<string> => stampedTopics(this.#partitions.image(), settings)
-    const partitions = (): Iterable<SweptReplica> => sweptPartitions(this.#partitions, stamped())
-    const logs = (): Iterable<SweptPartition> => sweptLogs(this.#partitions, stamped())
+    const partitions = (): Iterable<SweptReplica> =>
+      sweptPartitions(this.#partitions, stampedTopics(this.#partitions.image(), settings))
     const shared = { clock, telemetry, background, partitions, resumed, isPartial }
-    const sweeper = new RetentionSweeper({ ...shared, partitions: logs }, { checkMs })
+    const sweeper = new RetentionSweeper(shared, { checkMs })
     const round = async (): Promise<void> => {
       const reached = sweeper.reached(checkMs)
       if (reached !== null) await uptime.write(reached)
@@ -101,22 +100,22 @@ export class Maintenance {
   }
 
   /**
-   * Opens a replica, and waits at least for its log, whose records reveal a wrong clock. A later
-   * step, such as a rewind, may wait for a store or for the space that only retention can free.
+   * Opens a replica, whose records reveal a wrong clock. Returns true if only its log is open yet:
+   * a later step, such as a rewind, may wait for the space that only retention can free.
    */
-  #openLog(topic: TopicEntry, index: number): Promise<unknown> {
+  #openLog(topic: TopicEntry, index: number): Promise<boolean> {
     const { clock } = this.#ports
     return new Promise((resolve, reject) => {
       const check = (): void => {
         const log = this.#partitions.store.get({ topicId: topic.id, index })
-        if (log !== undefined || this.#closed) resolve(null)
+        if (log !== undefined || this.#closed) resolve(true)
         else cancel = clock.after(OPEN_CHECK_MS, check)
       }
       let cancel = clock.after(OPEN_CHECK_MS, check)
       void this.#partitions
         .replica(topic, index)
         .finally(() => cancel())
-        .then(resolve, reject)
+        .then(() => resolve(false), reject)
     })
   }
 
@@ -159,25 +158,6 @@ function* sweptPartitions(
 ): Generator<SweptReplica> {
   for (const replica of partitions.replicas())
     yield new SweptReplica(partitions, replica, stamped.has(replica.identity.topicId))
-}
-
-/** Adds the logs that have no replica yet. They lose no records, but are evidence of the time. */
-function* sweptLogs(
-  partitions: Partitions,
-  stamped: ReadonlySet<string>,
-): Generator<SweptPartition> {
-  yield* sweptPartitions(partitions, stamped)
-  for (const log of partitions.store.logs()) {
-    if (log.listener === null)
-      yield { ...UNSWEPT, log, isStampedHere: stamped.has(log.identity.topicId) }
-  }
-}
-
-const UNSWEPT: Omit<SweptPartition, 'log'> = {
-  archive: null,
-  isFollower: true,
-  limit: () => offset(0),
-  advance: () => Promise.resolve(),
 }
 
 /**

@@ -52,7 +52,7 @@ export interface CompactorDeps {
   background(name: string, work: Promise<void>): void
   /** The times that the last process had reached. */
   readonly resumed?: RecordTimes
-  /** Whether a log has failed to open before `start`. */
+  /** Whether a partition was still missing at `start`. */
   readonly isPartial?: boolean
 }
 

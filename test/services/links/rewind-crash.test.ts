@@ -260,33 +260,36 @@ test.each([false, true])(
   },
 )
 
-test('A log whose rewind waits for space reveals a clock that is years ahead', () => {
-  const settings = {
-    'log.segment.bytes': '4000',
-    'log.retention.check.interval.ms': '500',
-    'disk.reserve.bytes': String(16 << 20),
-  }
-  return SimCluster.run({ brokers: 4, settings }, async (c) => {
-    const machine = c.machine(4)
-    const topic = await c.client.createTopic('orders', { replicas: [[4]] })
-    for (let i = 0; i < 10; i++) await c.client.produce(topic, ['x'.repeat(3000)])
-    await c.sleep(3000)
-    machine.clockOptions = { wallMs: machine.clock.wallMs() + 3 * 365 * 86_400_000 }
-    await machine.stop()
-    await takeBack(c, 'orders', 5)
-    let isFilling = false
-    const endMs = c.nowMs + 5000
-    machine.disk.faults.plan(({ path }) => {
-      isFilling ||= path.includes(topic.topicId) && path.endsWith('.seg')
-      if (isFilling && path.includes('ledger') && c.nowMs < endMs) machine.disk.leaveFree(0)
-      return null
+test.each([{}, { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '86400000' }])(
+  'A log whose rewind waits for space reveals a clock that is years ahead: %j',
+  (configs) => {
+    const settings = {
+      'log.segment.bytes': '4000',
+      'log.retention.check.interval.ms': '500',
+      'disk.reserve.bytes': String(16 << 20),
+    }
+    return SimCluster.run({ brokers: 4, settings }, async (c) => {
+      const machine = c.machine(4)
+      const topic = await c.client.createTopic('orders', { replicas: [[4]], configs })
+      for (let i = 0; i < 10; i++) await c.client.produce(topic, ['x'.repeat(3000)])
+      await c.sleep(3000)
+      machine.clockOptions = { wallMs: machine.clock.wallMs() + 3 * 365 * 86_400_000 }
+      await machine.stop()
+      await takeBack(c, 'orders', 5)
+      let isFilling = false
+      const endMs = c.nowMs + 5000
+      machine.disk.faults.plan(({ path }) => {
+        isFilling ||= path.includes(topic.topicId) && path.endsWith('.seg')
+        if (isFilling && path.includes('ledger') && c.nowMs < endMs) machine.disk.leaveFree(0)
+        return null
+      })
+      await machine.start()
+      await c.sleep(6000)
+      expect(c.logged('truncation delayed')).toHaveLength(1)
+      machine.disk.leaveFree(1 << 30)
+      await c.until(() => c.logged('a replica was rewound').length > 0)
+      await c.sleep(60_000)
+      expect(await c.client.readAll(topic)).toHaveLength(5)
     })
-    await machine.start()
-    await c.sleep(6000)
-    expect(c.logged('truncation delayed')).toHaveLength(1)
-    machine.disk.leaveFree(1 << 30)
-    await c.until(() => c.logged('a replica was rewound').length > 0)
-    await c.sleep(10_000)
-    expect(await c.client.readAll(topic)).toHaveLength(5)
-  })
-})
+  },
+)
