@@ -187,8 +187,13 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'eviction-takes-rolled-for-sealed': testedIn('replication/transactions/archive')(
     'Broker %i keeps its producers',
     'log/partition/partition-log',
-    'this.segments.findIndex(({ sealed }) => sealed === null) - 1',
-    'this.segments.length - 2',
+    'this.segments[open - 1]',
+    'this.segments.at(-2)',
+  ),
+  'stand-in-blames-trimmed-archive': testedIn('services/diskless/reads')(
+    'a stand-in that has missed a deletion',
+    'replication/read/partition-view',
+    'from < (tier.manifest?.logStart ?? 0)',
   ),
   'full-leader-keeps-its-election': testedIn('simulator/regressions')(
     'A new leader whose truncation waits',
