@@ -197,7 +197,8 @@ export class Leader implements Partition {
   forgetForeignProducers(): void {
     const { copied } = this.#rules
     if (copied === undefined || copied === this.#forgotten || !this.isOpen) return
-    this.#forgotten = copied
+    // A repair may still bring some back.
+    if (!this.log.segments.some(({ hidesProducers }) => hidesProducers)) this.#forgotten = copied
     this.log.state.producers.forget({ ...copied, end: copied.ends[this.index] ?? 0 })
   }
 
