@@ -1,6 +1,6 @@
 // The services that a broker provides to its replicas, and what it tells them about a partition.
 // Replication does not depend on the cluster metadata or the settings directly.
-import type { LeaderEpoch } from '../base/units.ts'
+import type { LeaderEpoch, Offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionIdentity } from '../log/store/log-host.ts'
 import type { LogStore } from '../log/store/log-store.ts'
@@ -83,6 +83,8 @@ export interface ReplicaHost {
   stalled(stall: Stall): void
   /** Opens the archive for reading. Returns null if there is none, or no store responds. */
   openCopy(log: PartitionLog): Promise<ArchiveCopy | null>
+  /** Reads the encoded producers at an archived offset. Returns null if no store responds. */
+  archivedProducers(log: PartitionLog, at: Offset): Promise<Uint8Array | null>
   /** Opens the archive for a leader. Returns null if the partition has none. */
   openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null
 }

@@ -190,6 +190,17 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'this.segments[open - 1]',
     'this.segments.at(-2)',
   ),
+  'repair-forgets-archived-producers': testedIn('replication/damage-combinations')(
+    'takes the archived producers',
+    'log/repair/rebuild',
+    'await this.#addArchived(derived)',
+  ),
+  'repair-revives-foreign-producers': testedIn('replication/damage-combinations')(
+    'does not take a batch for a retry',
+    'replication/leader',
+    'if (!this.log.segments.some(({ hidesProducers }) => hidesProducers))',
+    '',
+  ),
   'stand-in-blames-trimmed-archive': testedIn('services/diskless/reads')(
     'a stand-in that has missed a deletion',
     'replication/read/partition-view',

@@ -53,6 +53,69 @@ describe('A lone broker', () => {
       })(),
   )
 
+  test.each([true, false])(
+    'takes the archived producers of a repaired trailer from a store that is up: %s',
+    (isUp) => {
+      const configs = {
+        'remote.storage.enable': 'true',
+        'tier.upload.max.lag.ms': '1000',
+        'local.retention.bytes': '1',
+      }
+      const options = { ...LONE, settings: { ...LARGE, 'log.retention.check.interval.ms': '500' } }
+      return scenario({ ...options, configs }, async (it, cluster) => {
+        const machine = cluster.machine(1)
+        const createdMs = cluster.clock.wallMs()
+        const send = (producerId: number, baseSequence: number): Promise<number> => {
+          const producer = { producerId, producerEpoch: 0, baseSequence }
+          const batch = encodeBatch([{ key: 'k', value: 'v' }], createdMs, producer)
+          return cluster.client.produce(it.topic, batch)
+        }
+        await send(8, 0)
+        await send(9, 0)
+        await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 2)
+        await send(9, 1)
+        await cluster.until(() => logOf(it, 1).localStart === 2)
+        const { path, sealed } = must(logOf(it, 1).segments[0], 'A segment stays')
+        const { footer } = must(sealed, 'It is sealed')
+        await machine.stop()
+        machine.files.flip(
+          path,
+          must(sectionOf(footer, SectionKind.producers), 'It exists').position,
+        )
+        if (!isUp) cluster.bucket.faults.window('outage', cluster.nowMs)
+        await machine.start()
+        await cluster.until(() => cluster.logged('a segment was repaired').length > 0)
+        expect(cluster.logged('may store a retry twice')).toHaveLength(isUp ? 0 : 1)
+        if (!isUp) return
+        expect([await send(8, 0), await send(9, 0), await send(9, 1)]).toEqual([0, 1, 2])
+        machine.kill()
+        await machine.start()
+        expect([await send(8, 0), await send(9, 0), await send(9, 2)]).toEqual([0, 1, 3])
+      })()
+    },
+  )
+
+  test(
+    "does not take a batch for a retry of another cluster's producer that a repair has restored",
+    scenario(LONE, async (it, cluster) => {
+      const producer = { producerId: 9, producerEpoch: 0, baseSequence: 0 }
+      const batch = encodeBatch([{ key: 'k', value: 'v' }], cluster.clock.wallMs(), producer)
+      await cluster.client.produce(it.topic, batch)
+      const log = logOf(it, 1)
+      log.roll()
+      await cluster.sleep(1000)
+      // A promoted mirror leads before its repair has ended.
+      const segment = Object.assign(must(log.segments[0], 'It is sealed'), { hidesProducers: true })
+      const leader = must(it.replica(1)?.leader, 'It leads')
+      const copied = { producerIds: 10, ends: [1], atMs: cluster.clock.wallMs() }
+      leader.configure({ ...leader.rules, copied })
+      leader.forgetForeignProducers()
+      log.reportDamage(segment, 'recovery', 'A bit has flipped')
+      await cluster.until(() => cluster.logged('a segment was repaired').length > 0)
+      expect(await cluster.client.produce(it.topic, batch)).toBe(1)
+    }),
+  )
+
   test(
     'keeps the segments behind an unrepairable one when its log is also cut short',
     scenario(LONE, async (it, cluster) => {

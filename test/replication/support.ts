@@ -71,6 +71,7 @@ export function soleLeader(
     hasArchive: () => false,
     stalled: unexpected,
     openTier: () => null,
+    archivedProducers: () => Promise.resolve(null),
     openCopy: () => Promise.resolve(null),
   }
   const replica = new Replica(host, {

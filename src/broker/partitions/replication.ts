@@ -1,7 +1,7 @@
 // Provides the broker's services to its replicas: channels to the other brokers, requests to the
 // controller and the archive. It also ticks the replicas and hands leadership over at shutdown.
 import { ErrorCode } from '../../base/error-codes.ts'
-import type { LeaderEpoch } from '../../base/units.ts'
+import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { BrokerIdentity } from '../../cluster/decision.ts'
 import type { ClusterImage } from '../../cluster/image.ts'
@@ -159,6 +159,11 @@ export class Replication implements ReplicaHost {
   async openCopy(log: PartitionLog): Promise<ArchiveCopy | null> {
     const { tier } = this.#deps
     return tier?.isShared === true ? this.#promptly(tier.openCopy(log), null) : null
+  }
+
+  async archivedProducers(log: PartitionLog, at: Offset): Promise<Uint8Array | null> {
+    const { tier } = this.#deps
+    return tier === null ? null : this.#promptly(tier.producersAt(log, at), null)
   }
 
   /** Awaits a request to the stores. Returns `fallback` if it fails or takes too long. */

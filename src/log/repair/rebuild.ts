@@ -10,7 +10,7 @@
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
-import { leaderEpoch, offset } from '../../base/units.ts'
+import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
 import type { FileRange } from '../../ports/disk.ts'
 import { buildBatch } from '../../record/builder.ts'
@@ -55,6 +55,8 @@ export interface RebuildOptions {
   readonly distrustsAll: boolean
   /** The state at the segment's base, if its own transactions were derived from a wrong one. */
   readonly before?: Producers
+  /** Reads the encoded producers at `base` from the archive. Returns null if it cannot. */
+  archivedProducers?(base: Offset): Promise<Uint8Array | null>
   /** Stops the rebuild, which then throws the abort reason. */
   readonly signal: AbortSignal
   /** Returns a copy that satisfies `isValidCopy`, or null if no source has the first offset. */
@@ -310,6 +312,7 @@ class Rebuild {
       (stored !== null && this.#revives(stored))
     if (stored === null) {
       this.hasMisled = derived.parts.open.count > 0
+      await this.#addArchived(derived)
       keepUnaffected(current, derived, end)
     } else {
       this.hasMisled = isDoubted && openOf(stored) !== openOf(derived)
@@ -324,6 +327,15 @@ class Rebuild {
       ...(isCompacted && { compacted: { endOffset: end, cleanedTo: base, maxEpoch } }),
       purgeLimit: this.#log.purgeOffset.value,
     })
+  }
+
+  /** The first trailer was the only local record of the producers of archived batches. */
+  async #addArchived(producers: Producers): Promise<void> {
+    const { segments, logStart } = this.#log
+    const { base, hidesProducers } = this.#segment
+    if (!hidesProducers || this.#segment !== segments[0] || base <= logStart) return
+    const bytes = await this.#options.archivedProducers?.(base)
+    if (bytes) producers.adoptNewer(decodeProducers(new Reader(bytes), producers.limits))
   }
 
   /**

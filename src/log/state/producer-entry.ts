@@ -72,6 +72,19 @@ export class ProducerEntry {
     this.#window[at + 4] = timestampMs
   }
 
+  /** Fills the window with the batches of `other` that precede it. Returns their number. */
+  extendBack(other: ProducerEntry): number {
+    const before = this.count
+    for (let i = other.count - 1; i >= 0 && this.count > 0 && this.count < WINDOW_BATCHES; i--) {
+      if (other.epoch !== this.epoch || other.endOffsetAt(i) > this.baseOffsetAt(0)) continue
+      this.#oldest = (this.#oldest + WINDOW_BATCHES - 1) % WINDOW_BATCHES
+      this.count++
+      for (let field = 0; field < FIELDS; field++)
+        this.#window[this.#at(0) + field] = other.#window[other.#at(i) + field] as number
+    }
+    return this.count - before
+  }
+
   /** Removes the batches below offset `end` from the window. */
   dropBelow(end: number): void {
     for (; this.count > 0 && this.baseOffsetAt(0) < end; this.count--)

@@ -307,8 +307,8 @@ export class Producers {
   }
 
   /**
-   * Takes over the entries of `other` that have a later batch, without their transactions. Returns
-   * whether there were any.
+   * Takes over the entries of `other` that have a later batch, without their transactions, and the
+   * earlier batches of the others. Returns whether there were any.
    */
   adoptNewer(other: Producers): boolean {
     let hasAdopted = false
@@ -317,6 +317,7 @@ export class Producers {
     for (const [id, entry] of other.#entries) {
       const known = this.#entries.get(id)
       const hasRoom = known !== undefined || this.#entries.size < this.limits.producersMax
+      if (known !== undefined && known.extendBack(entry) > 0) hasAdopted = true
       if (!hasRoom || endOf(entry) <= endOf(known)) continue
       if (entry.epoch < (known?.epoch ?? -1)) continue
       entry.transactionStart = known?.transactionStart ?? NONE
