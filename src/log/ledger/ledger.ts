@@ -7,7 +7,7 @@
 //
 // No other file and no peer has this history, so it is stored twice. The newer valid copy counts.
 import { FormatError, OperatingError } from '../../base/errors.ts'
-import { offset, type Offset } from '../../base/units.ts'
+import { MiB, offset, type Offset } from '../../base/units.ts'
 import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
 import { parentDirectory, replaceFile } from '../../flow/whole-file.ts'
 import type { Crypto } from '../../ports/crypto.ts'
@@ -25,6 +25,8 @@ export const LEDGER_PATH: string = `${JOURNAL_DIRECTORY}/${NAME}`
 export const LEDGER_PATHS: readonly string[] = [LEDGER_PATH, twinOf(NAME)]
 /** A file with fewer entries than this is not worth rewriting. */
 const REWRITE_ENTRIES_MIN = 64
+/** A seed can make one entry as large as thousands of others, so the bytes count too. */
+const REWRITE_BYTES_MIN = 8 * MiB
 
 type Key = Pick<LedgerEntry, 'topicId' | 'index'>
 
@@ -51,6 +53,8 @@ export class Ledger {
   /** Length of the file's valid blocks, or 0 if the next save must rewrite the file. */
   #fileBytes = 0
   #fileEntries = 0
+  /** Length of the file after this process last rewrote it. */
+  #rewrittenBytes = 0
 
   constructor(deps: { readonly disk: Disk; readonly crypto: Crypto }) {
     this.#disk = deps.disk
@@ -215,7 +219,8 @@ export class Ledger {
     const slots = this.#slots()
     const changed = slots.filter(({ updatedAt }) => updatedAt > this.#savedUpdates)
     const entriesMax = Math.max(REWRITE_ENTRIES_MIN, 2 * slots.length)
-    const isDue = this.#fileEntries + changed.length >= entriesMax
+    const bytesMax = Math.max(REWRITE_BYTES_MIN, 2 * this.#rewrittenBytes)
+    const isDue = this.#fileEntries + changed.length >= entriesMax || this.#fileBytes >= bytesMax
     // A deletion may need this save, and the ballast has no room for two new files of any size.
     const fits =
       this.#fileBytes > 0 && (!isDue || (await this.#disk.freeBytes()) < 2 * this.#fileBytes)
@@ -253,7 +258,7 @@ export class Ledger {
       onBothCopies((path) => replaceFile(this.#disk, path, block, { durable: true })),
     )
     this.#sequence++
-    this.#fileBytes = block.length
+    this.#fileBytes = this.#rewrittenBytes = block.length
     this.#fileEntries = entries.length
   }
 
