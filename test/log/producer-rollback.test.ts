@@ -68,3 +68,18 @@ test('A restart after a truncation of the first local segment keeps the archived
   const retry = { ...batch, producerId: 1, producerEpoch: 0, transactional: false }
   expect(next.at(0).state.producers.check(retry, false).duplicate).toBe(true)
 })
+
+test('A truncation keeps the archived batch of a producer that has a local one too', async () => {
+  const h = await LogFixture.fresh()
+  const log = h.at(0)
+  h.startEpoch(0)
+  h.append(0, { producerId: 1 })
+  log.roll()
+  for (const producerId of [1, 2]) h.append(0, { producerId })
+  log.roll()
+  await h.run(log.persist())
+  await h.run(log.dropArchivedBelow(offset(1)))
+  await h.run(log.truncate(offset(2), 1))
+  const retry = { ...batch, producerId: 1, producerEpoch: 0, transactional: false }
+  expect(log.state.producers.check(retry, false)).toMatchObject({ duplicate: true, baseOffset: 0 })
+})

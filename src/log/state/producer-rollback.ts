@@ -59,17 +59,17 @@ export function setTransactions(producers: Producers, spans: readonly Transactio
 
 /**
  * Adds the producers of `current` that `rebuilt` lacks because their batches below `end` are no
- * longer on local disk. A producer that `rebuilt` knows only from a marker gets those batches too.
+ * longer on local disk. A producer that `rebuilt` already knows gets those batches too.
  */
 export function keepUnaffected(current: Producers, rebuilt: Producers, end: Offset): void {
-  const withoutBatches = [...rebuilt.parts.entries].filter(({ count }) => count === 0)
-  const marked = new Map(withoutBatches.map((entry) => [entry.producerId, entry]))
+  const byId = new Map([...rebuilt.parts.entries].map((entry) => [entry.producerId, entry]))
   for (const entry of current.parts.entries) {
     const copy = entryBelow(entry, end)
     if (copy.count === 0) continue
-    const known = marked.get(entry.producerId)
-    if (!rebuilt.has(entry.producerId)) rebuilt.adopt(copy)
-    else if (known?.epoch === entry.epoch) pushBelow(entry, end, known)
+    const known = byId.get(entry.producerId)
+    if (known === undefined) rebuilt.adopt(copy)
+    else if (known.count > 0) known.extendBack(copy)
+    else if (known.epoch === entry.epoch) pushBelow(entry, end, known)
   }
 }
 
