@@ -98,3 +98,27 @@ test('A first start that cannot write the ledger leaves a directory that opens',
   const next = await LogFixture.open({ scheduler, disk }, [])
   expect(next.telemetry.events).not.toContain('error the data directory is damaged')
 })
+
+test.each([100, 300])('A stop that fails for one of %i logs writes the others', async (count) => {
+  const options = { ...TINY, largeCommitBytes: 1 }
+  const unflushed = { ackAfter: 'memory', flushMs: 600_000 } as const
+  const settings = Array.from({ length: count }, (_, index) => (index === 0 ? {} : unflushed))
+  const old = await LogFixture.fresh({ options, settings })
+  const { scheduler, disk, models } = old
+  const log = old.at(0)
+  old.startEpoch(0)
+  while (!log.skipsJournal) {
+    old.append(0)
+    await old.settle()
+  }
+  await old.settle()
+  for (let index = 1; index < count; index++) old.append(index)
+  disk.faults.failNth('write', 1, 'ENOSPC', log.active.path)
+  old.append(0)
+  await old.settle()
+  await old.close().catch(() => undefined)
+  old.clock.kill()
+  disk.kill()
+  const next = await LogFixture.open({ scheduler, disk }, models, options)
+  expect(models.filter(({ index, acked }) => next.at(index).nextOffset < acked)).toHaveLength(0)
+})

@@ -611,6 +611,12 @@ export class LogStore implements LogHost {
     await this.ledger.save()
   }
 
+  /** After a failed stop, the journal restores all logs except those in `memory` mode. */
+  #persistUnjournaled(): Promise<void> {
+    const logs = [...this.#logs.values()].filter(({ settings }) => settings.ackAfter === 'memory')
+    return forEachConcurrent(logs, CLOSE_CONCURRENCY, (log) => log.persist().catch(() => undefined))
+  }
+
   /** Makes all data durable and closes the store. The next startup needs no journal replay. */
   async close(): Promise<void> {
     if (this.#closed) return
@@ -636,6 +642,7 @@ export class LogStore implements LogHost {
     if (failure === null) {
       await this.#closeLogs().catch((error: unknown) => {
         failure = asError(error)
+        return this.#persistUnjournaled()
       })
     }
     await forEachConcurrent(this.#logs.values(), CLOSE_CONCURRENCY, (log) => log.abandon())
