@@ -387,6 +387,28 @@ test('A sole replica opens if its topic gets fsync right after a power cut', asy
   }
 })
 
+async function writeLarge(
+  { client }: SimCluster,
+  topic: Scenario['topic'],
+  count: number,
+): Promise<void> {
+  for (let i = 0; i < count; i++) await client.produce(topic, ['x'.repeat(20_000)])
+}
+
+/** Restarts a lone broker after a power cut. The log of the topic has holes, and is not open. */
+async function tornTopic(cluster: SimCluster): Promise<Scenario['topic']> {
+  const { client } = cluster
+  // These partitions open first.
+  await client.createTopic('many', { replicas: Array.from({ length: 500 }, () => [1]) })
+  const topic = await client.createTopic('orders', { configs: UNFLUSHED })
+  await writeLarge(cluster, topic, 1)
+  await writeLarge(cluster, await client.createTopic('other'), 200)
+  await writeLarge(cluster, topic, 59)
+  cluster.machine(1).powerCut()
+  await cluster.machine(1).start()
+  return topic
+}
+
 test.each([
   ['kill', 'before'],
   ['kill', 'after'],
@@ -394,30 +416,60 @@ test.each([
   ['stop', 'after'],
 ] as const)('A torn log opens after a further %s, with a change to fsync %s it', (end, when) =>
   SimCluster.run({ seed: 4, brokers: 1 }, async (cluster) => {
-    const { client } = cluster
     const machine = cluster.machine(1)
-    const write = async (topic: Scenario['topic'], count: number): Promise<void> => {
-      for (let i = 0; i < count; i++) await client.produce(topic, ['x'.repeat(20_000)])
-    }
-    // These partitions open first.
-    await client.createTopic('many', { replicas: Array.from({ length: 500 }, () => [1]) })
-    const topic = await client.createTopic('orders', { configs: UNFLUSHED })
-    await write(topic, 1)
-    await write(await client.createTopic('other'), 200)
-    await write(topic, 59)
-    machine.powerCut()
-    await machine.start()
+    const topic = await tornTopic(cluster)
     if (when === 'before') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
     await machine[end]()
     await machine.start()
     if (when === 'after') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
     await cluster.sleep(5000)
     expect(cluster.logged('cannot read')).toEqual([])
-    await write(topic, 1)
+    await writeLarge(cluster, topic, 1)
     // The earlier level has ended.
     const warnings = cluster.logged('acknowledged records may be lost').length
     machine.powerCut()
     await machine.start()
     expect(cluster.logged('acknowledged records may be lost')).toHaveLength(warnings)
+  }),
+)
+
+test.each(['change', 'start'])('A torn log outlasts a failed open at the %s to fsync', (when) =>
+  SimCluster.run({ seed: 4, brokers: 1 }, async (cluster) => {
+    const machine = cluster.machine(1)
+    const topic = await tornTopic(cluster)
+    const failOpen = (): void => machine.disk.faults.failNth('open', 1, 'EMFILE', topic.topicId)
+    failOpen()
+    await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+    if (when === 'change') await cluster.sleep(100)
+    else {
+      await machine.stop()
+      failOpen()
+      await machine.start()
+    }
+    await machine.stop()
+    await machine.start()
+    await writeLarge(cluster, topic, 1)
+  }),
+)
+
+test.each(['change', 'start'])('A weak level ends after a failed open at the %s', (when) =>
+  SimCluster.run({ brokers: 3 }, async (cluster) => {
+    const machine = cluster.machine(3)
+    await cluster.sleep(3000)
+    const topic = await cluster.client.createTopic('orders', {
+      replicas: [[3]],
+      configs: UNFLUSHED,
+    })
+    await writeLarge(cluster, topic, 1)
+    await machine.stop()
+    if (when === 'start') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+    machine.disk.faults.failNth('open', 1, 'EMFILE', topic.topicId)
+    await machine.start()
+    if (when === 'change') await alter(cluster, topic.name, { 'ack.after': 'fsync' })
+    await cluster.sleep(10_000)
+    expect(machine.disk.faults.counts.EMFILE).toBe(1)
+    machine.powerCut()
+    await machine.start()
+    expect(cluster.logged('acknowledged records may be lost')).toEqual([])
   }),
 )

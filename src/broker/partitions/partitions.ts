@@ -128,6 +128,11 @@ export class Partitions {
         for (const index of partitions.keys()) this.#refresh({ topicId, index })
       }
     }
+    // The start may have kept the weaker level of a topic that now has `fsync`.
+    for (const { id } of this.image().allTopics()) {
+      const isWeak = this.#deps.incomplete.levelOf(id) !== 'fsync'
+      if (isWeak && this.#topicSettings(id)?.ackAfter === 'fsync') this.#configure(id, false)
+    }
     this.#tick()
   }
 
@@ -252,6 +257,11 @@ export class Partitions {
   /** Like `isBroken`, but damage counts until the partition has opened. */
   hasFailed(topicId: string, index: number): boolean {
     return this.isBroken(topicId, index) || this.#corrupt.has(`${topicId}/${index}`)
+  }
+
+  /** Whether the partition has just failed to open for a reason other than damage. */
+  #mayOpenLater(topicId: string, index: number): boolean {
+    return this.isBroken(topicId, index) && !this.#corrupt.has(`${topicId}/${index}`)
   }
 
   /**
@@ -616,7 +626,12 @@ export class Partitions {
     if (topic === null) return
     for (const index of this.image().topicById(topicId)?.partitions.keys() ?? []) {
       // A log that has not been opened since a crash still has its holes.
-      const replica = topic.replicas[index] ?? (await this.replica(topic, index))
+      let replica = topic.replicas[index] ?? (await this.replica(topic, index))
+      while (replica === undefined && this.#mayOpenLater(topicId, index)) {
+        await sleep(this.store.clock, TICK_MS)
+        if (!isWanted()) return
+        replica = await this.replica(topic, index)
+      }
       if (replica === undefined) continue
       const { log } = replica
       // A log leaves `memory` mode after a sync of its own.

@@ -65,6 +65,8 @@ export class RestartMarks {
   readonly #dropped: { readonly hasSource: boolean }[] = []
   /** The topics whose sole replica may have dropped a damaged write as torn, by id. */
   readonly #torn = new Set<string>()
+  /** The topics with a log that `openTorn` could not open for a reason that may pass, by id. */
+  readonly #delayed = new Set<string>()
 
   constructor(disk: Disk, deps: MarkDeps) {
     this.incomplete = new IncompleteReplicas(disk)
@@ -110,6 +112,7 @@ export class RestartMarks {
         await store.open(identity, openingSettings(own, true)).catch((error: unknown) => {
           // The replica's own open reports it.
           if (!(error instanceof OperatingError || isDamage(error))) throw error
+          if (!isDamage(error)) this.#delayed.add(topic.id)
         })
       }
     }
@@ -164,12 +167,12 @@ export class RestartMarks {
     }
   }
 
-  /** The unsynced topics that `openTorn` leaves out, and whose sole replicas open only on use. */
+  /** The unsynced topics that `openTorn` left closed, and whose sole replicas open only on use. */
   #unopenedTopics(): string[] {
     const { image, settings } = this.#deps
     const isUnopened = ({ id, configs, partitions }: TopicImage): boolean =>
       this.incomplete.levelOf(id) !== 'fsync' &&
-      settings.topic(configs).ackAfter !== 'fsync' &&
+      (settings.topic(configs).ackAfter !== 'fsync' || this.#delayed.has(id)) &&
       [...partitions.values()].some((partition) => isSoleReplica(partition, settings.broker.nodeId))
     return [...image.allTopics()].filter(isUnopened).map(({ id }) => id)
   }
