@@ -475,7 +475,7 @@ export class ReplicaLog implements CoreLog {
       () => this.#owner.trimmed(),
       (error: unknown) => {
         if (this.#log.closed) return
-        if (isTransient(error)) this.#host.store.onRoom(this.#trimAgain)
+        if (isTransient(error)) this.#host.store.onRoom(this.trimAgain)
         throw error
       },
     )
@@ -483,7 +483,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   /** A replica that has become the leader decides anew what to delete. */
-  readonly #trimAgain = (): void => {
+  readonly trimAgain = (): void => {
     if (!this.#log.closed && this.#owner.leader === undefined) this.trim()
   }
 

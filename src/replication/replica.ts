@@ -299,6 +299,11 @@ export class Replica implements ConnectedEndpoint, LogListener {
     this.#replicaLog.trim()
   }
 
+  /** Lets a follower delete what it has had to keep so far. */
+  trimAgain(): void {
+    this.#replicaLog.trimAgain()
+  }
+
   /** Tells the leader whether this replica is damaged. A damaged leader hands over. */
   damageChanged(): void {
     const { selfId, store } = this.host

@@ -559,7 +559,7 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
   'full-follower-trims-once': bug(
     'An idle follower without ballast',
     'replication/replica-log',
-    'this.#host.store.onRoom(this.#trimAgain)',
+    'this.#host.store.onRoom(this.trimAgain)',
     ';',
   ),
   'full-follower-holds-up-epoch': bug(

@@ -473,3 +473,24 @@ test.each(['change', 'start'])('A weak level ends after a failed open at the %s'
     expect(cluster.logged('acknowledged records may be lost')).toEqual([])
   }),
 )
+
+test(
+  'A follower that was down evicts the archived segments of an idle partition',
+  scenario(
+    {
+      configs: { ...TIERED, 'local.retention.ms': '30000' },
+      settings: { 'log.retention.check.interval.ms': '500' },
+    },
+    async (it, cluster) => {
+      for (const value of ['a', 'b', 'c']) {
+        await it.produce(value)
+        await cluster.sleep(3000)
+      }
+      await cluster.machine(2).stop()
+      await cluster.until(() => it.replica(1)?.log.localStart === 2)
+      await cluster.machine(2).start()
+      await cluster.sleep(10_000)
+      expect(it.replica(2)?.log.localStart).toBe(2)
+    },
+  ),
+)

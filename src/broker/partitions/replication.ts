@@ -88,6 +88,7 @@ export class Replication implements ReplicaHost {
   #isLeaving = false
   #hadLease = true
   #wasUnfit = false
+  #hadArchive = false
   /** The ticking replicas that the current round has yet to visit. */
   #unticked: Replica[] = []
   #roundTicks = 1
@@ -181,6 +182,10 @@ export class Replication implements ReplicaHost {
       this.#wasUnfit = this.isUnfit()
       for (const replica of this.replicas) replica.activate()
     }
+    // A follower keeps archived segments until it sees the bucket. An idle leader says no more.
+    if (this.hasArchive() && !this.#hadArchive)
+      for (const replica of this.replicas) replica.trimAgain()
+    this.#hadArchive = this.hasArchive()
     this.#tickReplicas(nowMs, isUrgent)
     this.#publish(nowMs)
     this.channels.grant()
