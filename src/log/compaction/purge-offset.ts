@@ -11,8 +11,8 @@ import { Writer } from '../../base/writer.ts'
 import { readIfPresent, twinOf } from '../../flow/twin-file.ts'
 import { replaceFile } from '../../flow/whole-file.ts'
 import type { Disk } from '../../ports/disk.ts'
+import type { OwningLog } from '../partition/owning-log.ts'
 import type { Segment } from '../segment/segment.ts'
-import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
 
 const MAGIC = 0x534c5031 // "SLP1"
@@ -24,16 +24,6 @@ const PURGE_OFFSET_FILES = [PURGE_OFFSET_FILE, twinOf(PURGE_OFFSET_FILE)]
 
 /** The content of the file, or the reason why there is none. */
 export type StoredPurgeOffset = number | 'missing' | 'damaged'
-
-/** The log that a purge offset belongs to. */
-export interface PurgedLog {
-  readonly identity: PartitionIdentity
-  readonly host: LogHost
-  readonly segments: readonly Segment[]
-  readonly active: Segment
-  readonly closed: boolean
-  withSegmentLock(change: () => Promise<void>): Promise<void>
-}
 
 /** Decodes the file. Returns null if it is damaged. */
 export function decodePurgeOffset(bytes: Uint8Array): number | null {
@@ -61,7 +51,7 @@ export async function loadPurgeOffset(
 }
 
 /** The end of the records that compaction has processed, or 0 if it has processed none. */
-export function compactedEnd({ segments }: Pick<PurgedLog, 'segments'>): number {
+export function compactedEnd({ segments }: Pick<OwningLog, 'segments'>): number {
   let end = 0
   for (const segment of segments) {
     const footer = segment.sealed?.footer
@@ -74,12 +64,12 @@ export function compactedEnd({ segments }: Pick<PurgedLog, 'segments'>): number 
 
 /** The purge offset of one open log. Its changes must not overlap. */
 export class PurgeOffset {
-  readonly #log: PurgedLog
+  readonly #log: OwningLog
   #value: number
   #file: 'stored' | 'missing' | 'damaged'
 
   /** Without a file, the offset is the highest possible one. An earlier version wrote none. */
-  constructor(log: PurgedLog, stored: StoredPurgeOffset) {
+  constructor(log: OwningLog, stored: StoredPurgeOffset) {
     this.#log = log
     this.#file = typeof stored === 'number' ? 'stored' : stored
     if (typeof stored === 'number') this.#value = stored

@@ -6,28 +6,18 @@
 import type { Segment } from '../segment/segment.ts'
 import { segmentPath, tailPath } from '../segment/segment.ts'
 import { isTransient } from '../store/free-space.ts'
-import type { LogHost, PartitionIdentity } from '../store/log-host.ts'
 import { partitionDirectory } from '../store/log-host.ts'
-
-/** The log that owned the files. */
-export interface LeavingLog {
-  readonly identity: PartitionIdentity
-  readonly host: LogHost
-  readonly segments: readonly Segment[]
-  readonly active: Segment
-  readonly closed: boolean
-  withSegmentLock(change: () => Promise<void>): Promise<void>
-}
+import type { OwningLog } from './owning-log.ts'
 
 /** The unused files of one open log. */
 export class Leftovers {
-  readonly #log: LeavingLog
+  readonly #log: OwningLog
   /** Maps each path to the base offset of its segment, or to null for a temporary file. */
   readonly #files = new Map<string, number | null>()
   #removal: Promise<void> | null = null
   #isRunning = false
 
-  constructor(log: LeavingLog) {
+  constructor(log: OwningLog) {
     this.#log = log
   }
 
