@@ -22,7 +22,7 @@ interface Transaction {
   marker: Entry | null
 }
 
-/** What a log must hold. */
+/** The model holds the entries that a log must have. */
 export interface Expected {
   readonly entries: readonly Entry[]
   /** Never falls. Compaction, deletion and truncation all respect it. */
