@@ -60,6 +60,8 @@ export class Fixture {
   readonly prng: Prng
   readonly site: SimFixture
   readonly stage: HttpFixture
+  /** The wall time at which the new cluster was ready. */
+  readonly foundedMs: number
   readonly topics: Topic[] = []
   /** Null unless the plan has diskless topics. */
   readonly packs: PackChecker | null
@@ -75,6 +77,7 @@ export class Fixture {
     this.packs = plan.isDiskless === true ? new PackChecker(this) : null
     this.prng = cluster.prng.fork()
     this.site = new SimFixture(cluster)
+    this.foundedMs = this.site.wallMs()
     this.stage = new HttpFixture(cluster)
     // The last address is that of a restored broker.
     const brokers = Array.from({ length: plan.brokers + 1 }, (_, at) => `http://b${at + 1}:8080`)

@@ -123,7 +123,10 @@ async function loseAndRestore(world: Fixture, features: Feature[], archivedMs: n
   const atMs = prng.chance(0.2) ? lostMs - prng.below((lostMs - startedMs) / 2) : undefined
   const restore = await site.restore(atMs)
   world.note(atMs === undefined ? 'restore' : 'restore to a time', { lostMs, atMs, ...restore })
-  if (restore.cutMs === null) throw new Violation(`No cut: ${restore.warnings.join('\n')}`)
+  // The first moment of a new cluster is due as late as any other. Until then the restore warns.
+  const isWarned = restore.warnings.some((text) => text.startsWith('The bucket has no moments'))
+  if (restore.cutMs === null && !(isWarned && lostMs - world.foundedMs < plan.cutAgeMsMax))
+    throw new Violation(`No cut: ${restore.warnings.join('\n')}`)
   const disaster = { startedMs, lostMs, atMs, archivedMs, ...restore }
   for (const feature of features) await feature.restored?.(disaster)
 }
