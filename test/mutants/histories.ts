@@ -48,7 +48,6 @@ export const HISTORY_MUTANTS: Readonly<Record<string, Mutant>> = {
   'history-table-keeps-rows': [
     edit('services/iceberg/broker/task', 'if (movesBack && (', 'if (false && ('),
   ],
-  'history-table-trusts-epochs': [edit('broker/history/adoption', 'await table.commit()', ';')],
   'history-drains-while-ahead': [
     edit('broker/tier/intake-drains', 'if (!bucket.claimed) return', 'if (false) return'),
     edit('broker/tier/intake-drains', '=> bucket.confirm()', '=> Promise.resolve(true)'),

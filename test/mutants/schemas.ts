@@ -1,4 +1,4 @@
-// Deliberate bugs in schemas and in SQL. Each names the test that must fail with it.
+// Deliberate bugs in schemas, Iceberg and SQL. Each names the test that must fail with it.
 import { testedIn, type TestedMutant } from './archive.ts'
 
 const formats = testedIn('services/schemas/registry/formats')
@@ -90,6 +90,12 @@ export const SCHEMA_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     `${CORE}/registry/changes`,
     'count: count + 1',
     'count: 1',
+  ),
+  'table-trusts-adopted-epochs': testedIn('services/iceberg/forks')(
+    'An adoption gives a table the records that reuse its offsets and its epoch',
+    'broker/history/adoption',
+    'await table.commit()',
+    ';',
   ),
   'former-compaction-is-forgotten': testedIn('services/iceberg/restore')(
     'A rollback sets aside all rows',
