@@ -241,4 +241,10 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (this.isTruncating) await sleep',
     'if (false) await sleep',
   ),
+  'restore-without-hold': testedIn('services/restore/restore')(
+    'A commit waits while a moment is recorded',
+    'services/transactions/broker/coordinator',
+    'commit ? this.gate.pass(decide) : decide()',
+    'decide()',
+  ),
 }

@@ -27,13 +27,6 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
       'queueStates(sources, null)',
     ),
   ],
-  'restore-without-hold': [
-    edit(
-      'services/transactions/broker/coordinator',
-      'commit ? this.gate.pass(decide) : decide()',
-      'decide()',
-    ),
-  ],
   'restore-without-gap': [
     edit(
       'services/restore/broker/restore',

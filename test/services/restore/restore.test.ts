@@ -324,6 +324,22 @@ test(
 )
 
 test(
+  'A commit waits while a moment is recorded',
+  world(1, async (it) => {
+    await it.create({ invoices: FAST })
+    await it.bill(0, 1, ['invoices'])
+    const { gate } = (await it.cluster.machine(1).broker.transactions.service()).coordinator
+    await it.cluster.until(() => gate.hold(0.5))
+    const billing = it.bill(1, 2, ['invoices'])
+    await it.cluster.sleep(1000)
+    expect([await it.billed(), await it.read('invoices')]).toEqual([1, numbers(0, 1)])
+    expect(gate.release(0.5)).toBe(true)
+    await billing
+    expect([await it.billed(), await it.read('invoices')]).toEqual([2, numbers(0, 2)])
+  }),
+)
+
+test(
   'Commits go on if the controller dies during a hold, and its successor records moments',
   world(3, async (it) => {
     await it.create({ invoices: FAST })
