@@ -48,6 +48,12 @@ async function withClient<T>(id: number, use: (client: Client) => Promise<T>): P
     .finally(() => client.close())
 }
 
+async function appliedIndexOf(id: number): Promise<number> {
+  const { text } = await httpAt(`${addressOf(id)}:8080`)('/metrics', {})
+  const index = /^stratalog_metadata_applied_index\S* (\d+)$/m.exec(text)?.[1]
+  return Number(index ?? unavailable(`broker ${id} has no metadata`))
+}
+
 function hostOf(id: number, members: readonly number[]): Host {
   const peers = members.flatMap((one) => ['--peer', `${one}@${internalOf(one)}`])
   const disk = brokers.diskOf(id)
@@ -69,6 +75,9 @@ function hostOf(id: number, members: readonly number[]): Host {
     },
     producerId: () =>
       withClient(id, async (client) => {
+        // A broker that has not heard of a cutover still issues ids, like those from before it.
+        const newest = Math.max(...(await Promise.all(members.map(appliedIndexOf))))
+        if ((await appliedIndexOf(id)) < newest) unavailable(`the metadata of broker ${id} lags`)
         const node = await client.node(id)
         const { errorCode, producerId } = await node.call(initProducerId, { transactionalId: null })
         return errorCode === 0 ? producerId : unavailable(`InitProducerId got error ${errorCode}`)
