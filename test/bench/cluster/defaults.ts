@@ -91,7 +91,7 @@ const LOADS: readonly Load[] = [
     async attempt({ tool, group }) {
       const entity = `--alter --entity-type groups --entity-name ${group}`
       await tool(
-        'kafka.admin.ConfigCommand',
+        'org.apache.kafka.tools.ConfigCommand',
         `${entity} --add-config share.auto.offset.reset=earliest`,
       )
       const words = `--topic events --num-records 600000 --group ${group} --timeout 30000`

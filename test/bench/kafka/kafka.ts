@@ -15,7 +15,7 @@ import { dropTopic, makeTopic } from '../targets/ours.ts'
 import type { Target } from '../targets/target.ts'
 
 /** The version that pom.xml fetches. */
-export const KAFKA_VERSION = '4.3.1'
+export const KAFKA_VERSION = '4.4.0'
 const HEAP = '1G'
 const GC_FLAGS = [
   ...['-server', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20'],

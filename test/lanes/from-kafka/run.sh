@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves from Apache Kafka 4.3.1 to three brokers with a link over TLS and SASL. Move.java compares
+# Moves from Apache Kafka 4.4.0 to three brokers with a link over TLS and SASL. Move.java compares
 # both clusters with Kafka's own client, and moves a consumer, a queue and a Kafka Streams application.
 # Needs JDK 25, mvn, Maven Central and openssl.
 set -euo pipefail
