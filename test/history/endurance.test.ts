@@ -66,3 +66,13 @@ test('isExplained() needs a fault of the right kind at the right time', () => {
   expect(explained('store is down')).toEqual([false, true, false])
   expect(explained('kill a broker')).toEqual([false, false, false])
 })
+
+test.each([
+  ['audit/0000000000.jsonl', true],
+  ['journal/00000006.wal', false],
+  [undefined, false],
+])('isExplained() accepts missing audit entries after damage to %s: %s', (path, expected) => {
+  const warning = { atMs: 5, message: 'audit files lack entries', line: '' }
+  const fault = { kind: 'damage a file', fromMs: 0, toMs: 10, ...(path && { path }) } as const
+  expect(isExplained(warning, [fault])).toBe(expected)
+})

@@ -33,6 +33,8 @@ export interface Fault {
   readonly kind: Kind | 'start' | 'lose the east'
   readonly fromMs: number
   toMs: number
+  /** The file that it damaged, within the data directory. */
+  path?: string
 }
 
 const SERVERS = [...EAST, WEST, ...GATEWAYS]
@@ -152,6 +154,7 @@ export class Faults {
     await whileStill(() => {
       const damage = must(drawCorruption(this.#prng, snapshotOf(data), earlier), 'It has files')
       site.note(`${damage.way} at ${damage.at} of ${damage.path} on ${name}`)
+      must(this.history.at(-1), 'A fault is under way').path = damage.path
       applyDamage(data, damage)
     })
     let starts = 0

@@ -120,10 +120,14 @@ function messageOf({ event, kind, why }: Fields): string {
   return event === REPEAT && why.includes('s3://') ? `${event}: unreadable` : event
 }
 
+/** Other damage must leave the audit files whole. */
+const messagesOf = ({ kind, path }: Fault): readonly string[] =>
+  path?.startsWith('audit/') ? [...EXPLAINED[kind], 'audit files lack entries'] : EXPLAINED[kind]
+
 /** Whether one of the faults explains a warning. */
 export const isExplained = ({ atMs, message }: Warning, faults: readonly Fault[]): boolean =>
   ON_PURPOSE.includes(message) ||
   faults.some(
-    ({ kind, fromMs, toMs }) =>
-      fromMs <= atMs && atMs <= toMs + AFTERMATH_MS && EXPLAINED[kind].includes(message),
+    (one) =>
+      one.fromMs <= atMs && atMs <= one.toMs + AFTERMATH_MS && messagesOf(one).includes(message),
   )
