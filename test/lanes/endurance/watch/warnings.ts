@@ -121,7 +121,7 @@ function messageOf({ event, kind, why }: Fields): string {
 }
 
 /** Other damage must leave the audit files whole. */
-const messagesOf = ({ kind, path }: Fault): readonly string[] =>
+const explainedBy = ({ kind, path }: Fault): readonly string[] =>
   path?.startsWith('audit/') ? [...EXPLAINED[kind], 'audit files lack entries'] : EXPLAINED[kind]
 
 /** Whether one of the faults explains a warning. */
@@ -129,5 +129,5 @@ export const isExplained = ({ atMs, message }: Warning, faults: readonly Fault[]
   ON_PURPOSE.includes(message) ||
   faults.some(
     (one) =>
-      one.fromMs <= atMs && atMs <= one.toMs + AFTERMATH_MS && messagesOf(one).includes(message),
+      one.fromMs <= atMs && atMs <= one.toMs + AFTERMATH_MS && explainedBy(one).includes(message),
   )
