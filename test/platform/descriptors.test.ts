@@ -99,3 +99,28 @@ test('shareDescriptors() gives HTTP the connections that Kafka cannot use', () =
   expect(shareDescriptors(20_000, wanted)).toMatchObject({ connections: 10_000, http: 7_367 })
   expect(shareDescriptors(32_768, wanted)).toMatchObject({ connections: 10_000, http: 10_000 })
 })
+
+test('the idle collection and a scrape go on while sockets have taken every descriptor', () => {
+  const text = `
+    import { openSync } from 'node:fs'
+    import { mock } from 'node:test'
+    import { collectWhenIdle } from ${source('platform/process/idle-collection.ts')}
+    import { watchProcess } from ${source('platform/metrics/process.ts')}
+    const gauges = new Map()
+    let scrape
+    watchProcess({
+      counter: () => ({}),
+      histogram: () => ({ observe() {} }),
+      gauge: (name, _, read) => gauges.set(name, read),
+      onScrape: (run) => (scrape = run),
+    })
+    mock.timers.enable({ apis: ['setInterval'] })
+    collectWhenIdle()
+    console.log('full')
+    try { for (;;) openSync('/dev/null', 'r') } catch { /* none is left */ }
+    mock.timers.tick(10_000)
+    scrape()
+    console.log(gauges.get('process_resident_memory_bytes')() > 0)
+    process.exit()`
+  expect(limited(200, '-n', text)).toBe('full\ntrue')
+})

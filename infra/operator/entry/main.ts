@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http'
 import { Agent, request, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
+import { getHeapStatistics } from 'node:v8'
 import { text } from 'node:stream/consumers'
 import { KubeConfig, Watch } from '@kubernetes/client-node'
 import { loadGc } from '../../../src/platform/process/idle-collection.ts'
@@ -62,9 +63,9 @@ const api: Api = {
 const collect = loadGc()
 let liveBytes = 0
 setInterval(() => {
-  if (process.memoryUsage().heapUsed < liveBytes + GARBAGE_BYTES_MAX) return
+  if (getHeapStatistics().used_heap_size < liveBytes + GARBAGE_BYTES_MAX) return
   collect({ type: 'major', flavor: 'last-resort' })
-  liveBytes = Math.min(process.memoryUsage().heapUsed, LIVE_BYTES_MAX)
+  liveBytes = Math.min(getHeapStatistics().used_heap_size, LIVE_BYTES_MAX)
 }, COLLECTION_MS)
 
 // The first process of a container ignores signals that it does not handle.

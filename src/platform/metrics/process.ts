@@ -39,7 +39,11 @@ function watchResources(telemetry: ScrapedTelemetry): void {
     const used = process.cpuUsage()
     user.value = used.user / 1e6
     system.value = used.system / 1e6
-    memory = process.memoryUsage()
+    try {
+      memory = process.memoryUsage()
+    } catch {
+      // It needs a free file descriptor. The other metrics show the shortage.
+    }
   })
   const startS = Math.round(performance.timeOrigin) / 1000
   telemetry.gauge(

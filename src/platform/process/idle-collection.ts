@@ -2,7 +2,7 @@
 // collects only on allocation, so an idle process would otherwise retain hundreds of MiB of request
 // bodies indefinitely.
 import { performance } from 'node:perf_hooks'
-import { setFlagsFromString } from 'node:v8'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { MiB } from '../../base/units.ts'
 
@@ -23,12 +23,13 @@ export function collectWhenIdle(): void {
     const now = performance.eventLoopUtilization()
     const { utilization } = performance.eventLoopUtilization(now, last)
     last = now
-    const externalBytes = process.memoryUsage().external
+    // `process.memoryUsage` opens a file, and throws if no descriptor is free.
+    const externalBytes = getHeapStatistics().external_memory
     baselineBytes = Math.min(baselineBytes, externalBytes)
     if (utilization > BUSY_MAX || externalBytes - baselineBytes < GROWTH_BYTES_MIN) return
     collect ??= loadGc()
     collect()
-    baselineBytes = process.memoryUsage().external
+    baselineBytes = getHeapStatistics().external_memory
   }
   setInterval(check, CHECK_INTERVAL_MS).unref()
 }
