@@ -187,3 +187,14 @@ test('a cluster is Ready only while it is healthy and its gateways serve', async
   await expect.poll(() => reason(), patient).toBe('Unhealthy')
   await runUntil()
 })
+
+test('The operator leaves the feature level of a single broker alone', async () => {
+  const listeners = { kafka: ANY_PORT, http: ANY_PORT }
+  const broker = await startBroker({ dataDir: diskOf(9), ...listeners, logLevel: 'silent' })
+  const client = await Client.connect([broker.kafka], new AbortController().signal)
+  const health = await observeHealth(client, false).finally(async () => {
+    await client.close()
+    await broker.close()
+  })
+  expect(health.holdsLevel).toBe(true)
+})

@@ -4,7 +4,7 @@ import type { Client } from '../../../src/manage/client/client.ts'
 import { clusterMetadata, surveyCluster } from '../../../src/manage/client/admin/cluster.ts'
 import { check } from '../../../src/manage/client/retry.ts'
 import { alterSettings, brokerSettings } from '../../../src/manage/client/admin/topics.ts'
-import { finalizeFeatures } from '../../../src/cluster/decide/features.ts'
+import { finalizeFeatures, hasNeverJoined } from '../../../src/cluster/decide/features.ts'
 import type { PartitionHealth } from '../../../src/cluster/health/partition-health.ts'
 import {
   brokersBehind,
@@ -79,8 +79,9 @@ export async function observeHealth(
   })
   const level = image.state.features.get(STRATALOG_FEATURE) ?? 0
   const levelMax = upgradesOf(image).get(STRATALOG_FEATURE) ?? level
-  // An administrator's own choice stands.
-  const holdsLevel = settings.find(({ name }) => name === AUTOMATIC)?.source !== 'default'
+  // An administrator's own choice stands. A lone broker raises its level only when it must.
+  const isChosen = settings.find(({ name }) => name === AUTOMATIC)?.source !== 'default'
+  const holdsLevel = isChosen || hasNeverJoined(image)
   const worst = verdict.problems.find(({ severity }) => severity === 'fail')
   const problem = worst && `${worst.text}. ${worst.advice}`
   return { brokers, problem, moves, widest, level, levelMax, holdsLevel }

@@ -76,7 +76,7 @@ export const hasLevel = (image: ClusterImage, level: number): boolean =>
   (image.state.features.get(STRATALOG_FEATURE) ?? 0) >= level
 
 /** A broker that has never joined a cluster registers no features. It is its own controller. */
-const hasNeverJoined = (image: ClusterImage): boolean =>
+export const hasNeverJoined = (image: ClusterImage): boolean =>
   image.isAlone && image.brokers().every(({ features }) => features.length === 0)
 
 const rangeOf = (features: readonly FeatureRange[], name: string): FeatureRange =>
@@ -208,8 +208,12 @@ export function firstUseFault(
   feature: FeatureUpdate,
   finalizesFeatures: boolean,
 ): string | null {
-  const manual = finalizesFeatures ? null : `finalize ${feature.name} ${feature.level} first`
-  return hasNeverJoined(image) ? null : (updateFault(image, feature) ?? manual)
+  const level = `${feature.name} ${feature.level}`
+  if (!hasNeverJoined(image))
+    return updateFault(image, feature) ?? (finalizesFeatures ? null : `finalize ${level} first`)
+  // Earlier releases let a lone broker use their levels despite the setting.
+  const isHeldBack = !finalizesFeatures && feature.level >= HISTORY_LEVEL
+  return isHeldBack ? `turn auto.feature.upgrade.enable on, to allow ${level}` : null
 }
 
 /**

@@ -4,6 +4,7 @@ import { must } from '../../../src/base/assert.ts'
 import {
   hasLevel,
   HEALING_LEVEL,
+  HISTORY_LEVEL,
   SUPPORTED_FEATURES,
 } from '../../../src/cluster/decide/features.ts'
 import { SimCluster } from '../../simulator/cluster.ts'
@@ -36,4 +37,20 @@ test.each([true, false])('A new cluster finalizes the newest level by itself: %s
     await cluster.sleep(5000)
     expect(hasLevel(imageOf(cluster), HEALING_LEVEL)).toBe(isOn)
   }),
+)
+
+test.each([true, false])(
+  'A single broker takes level 5 at its first use, if it may: %s',
+  (isOn) => {
+    const settings = { 'auto.feature.upgrade.enable': String(isOn) }
+    return SimCluster.run({ brokers: 1, settings }, async (cluster) => {
+      // `user delete` sends this too.
+      const change = { action: 'disconnect', subject: 'User:ada' } as const
+      const rules = { decoyKey: 'key', superUsers: [], mechanisms: [] }
+      const using = cluster.machine(1).broker.member.controller.alterAccess(change, rules)
+      if (isOn) await using
+      else await expect(using).rejects.toThrow('turn auto.feature.upgrade.enable on')
+      expect(hasLevel(imageOf(cluster), HISTORY_LEVEL)).toBe(isOn)
+    })
+  },
 )
