@@ -92,6 +92,23 @@ test('A schema from between two renames does not repeat the first', () => {
   ])
 })
 
+test('A field is renamed again after another has taken its first name', async () => {
+  const taker = ['a', 'int'] as const
+  const renamed = (name: string, ...aliases: string[]) => [name, 'int', { aliases }] as const
+  const [b, c, d] = [renamed('b', 'a'), renamed('c', 'a', 'b'), renamed('d', 'a', 'b', 'c')]
+  for (const first of [avro(taker, b), avro(b, taker)]) {
+    await expectInAnyOrder([
+      [first, { a: 1, b: 2 }, { a: '1', c: '2' }],
+      [avro(taker, c), { a: 4, c: 3 }, { a: '4', c: '3' }],
+    ])
+    await expectInAnyOrder([
+      [first, { a: 1, b: 2 }, { a: '1', d: '2' }],
+      [avro(c), { c: 3 }, { d: '3' }],
+      [avro(d), { d: 4 }, { d: '4' }],
+    ])
+  }
+})
+
 test('Fields that swap their names keep their columns', async () => {
   const [before, after] = [
     { a: '2', b: '1' },

@@ -47,6 +47,8 @@ function isOpenTo(field: Identity, member: Member): boolean {
   return !isNumbered(member.owners[0]) && (field.isAdopted === true || isOwned(field, member))
 }
 
+type Rule = (field: Identity, member: Member) => boolean
+
 /** Returns the known field of each member that has one. No two members get the same. */
 export function match(
   fields: readonly Identity[],
@@ -74,18 +76,12 @@ export function match(
   const mayPrecede = (rank: number | undefined): boolean => rank === 0 || id < (rank ?? 0)
   const hasNumber = (field: Identity, member: Member): boolean =>
     isNumbered(member.owners[0]) && isOwned(field, member)
-  const byNumber: ((field: Identity, member: Member) => boolean)[] = [
+  const byNumber: Rule[] = [
     (field, { name }) => field.name === name,
     // A column that messages have shared under the first rules follows no rename of one of them.
     (field, member) => rivalsOf(field, member).length === 1 || wasCalled(field, member.name),
   ]
-  const byName: typeof byNumber = [
-    // A rename that the table has seen.
-    (field, { name, aliases }) => field.name === name && aliases.some((a) => wasCalled(field, a)),
-    // The same, if the field has been renamed again since.
-    (field, { name, aliases }) =>
-      isOlder(field, name) &&
-      proofsOf(field).some(([from, to, low]) => to === name && aliases.includes(from) && low <= id),
+  const byRename: Rule[] = [
     // A new rename. Its alias wins over a new field with the old name.
     (field, member) =>
       member.aliases.includes(field.name) &&
@@ -93,6 +89,21 @@ export function match(
       (!isKnown(member, field) || aliased.has(member.name)),
     // A schema from before a rename.
     (field, { name }) => isOlder(field, name),
+  ]
+  const confirmed =
+    (rule: Rule): Rule =>
+    (field, member) =>
+      rule(field, member) && member.aliases.some((a) => wasCalled(field, a))
+  const byName: Rule[] = [
+    // A rename that the table has seen.
+    (field, { name, aliases }) => field.name === name && aliases.some((a) => wasCalled(field, a)),
+    // The same, if the field has been renamed again since.
+    (field, { name, aliases }) =>
+      isOlder(field, name) &&
+      proofsOf(field).some(([from, to, low]) => to === name && aliases.includes(from) && low <= id),
+    // Another field may have taken an old name, so a match that a second name confirms comes first.
+    ...byRename.map(confirmed),
+    ...byRename,
     // A field that has taken the name of a dropped one has it from its rename on.
     (field, { name }) => field.name === name && field.former.some(([, end]) => !mayPrecede(end)),
     (field, { name }) => field.name === name && field.former.length === 0,
