@@ -83,7 +83,10 @@ export interface ReplicaHost {
   stalled(stall: Stall): void
   /** Opens the archive for reading. Returns null if there is none, or no store responds. */
   openCopy(log: PartitionLog): Promise<ArchiveCopy | null>
-  /** Reads the encoded producers at an archived offset. Returns null if no store responds. */
+  /**
+   * Reads the encoded producers at an archived offset. Returns null if no store responds. Throws
+   * `closed` during a stop.
+   */
   archivedProducers(log: PartitionLog, at: Offset): Promise<Uint8Array | null>
   /** Opens the archive for a leader. Returns null if the partition has none. */
   openTier(log: PartitionLog, epoch: LeaderEpoch): Promise<PartitionTier> | null

@@ -294,12 +294,7 @@ export class Leader implements Partition {
 
   /** Whether a repair is about to restore producers. Until then a retry would be stored again. */
   get #awaitsProducers(): boolean {
-    const { damage } = this.#store
-    if (!damage.has(this.log.identity)) return false
-    const pending = damage.list(this.log.identity).filter(({ state }) => state !== 'unrepairable')
-    return this.log.segments.some(
-      ({ hidesProducers, path }) => hidesProducers && pending.some((one) => one.path === path),
-    )
+    return this.log.hidingSegment !== undefined
   }
 
   #appendValid(

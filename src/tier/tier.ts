@@ -236,6 +236,10 @@ export class Tier {
     return this.#stores
   }
 
+  get isClosed(): boolean {
+    return this.#closed
+  }
+
   /** Whether this broker has verified that it sees the cluster's bucket. */
   get isShared(): boolean {
     return this.#stores[0]?.claimed === true

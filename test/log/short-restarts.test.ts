@@ -122,3 +122,17 @@ test.each([100, 300])('A stop that fails for one of %i logs writes the others', 
   const next = await LogFixture.open({ scheduler, disk }, models, options)
   expect(models.filter(({ index, acked }) => next.at(index).nextOffset < acked)).toHaveLength(0)
 })
+
+test('A stop right after a shortage writes the records that it had held up', async () => {
+  const old = await LogFixture.fresh({ settings: [{ ackAfter: 'memory' }] })
+  const { scheduler, disk, models } = old
+  old.startEpoch(0)
+  await old.settle()
+  const end = outage(disk, ({ kind, path }) => kind === 'open' && path.endsWith('.seg'))
+  old.append(0)
+  await expect(old.run(old.at(0).flush())).rejects.toThrow()
+  end()
+  await old.close()
+  const next = await LogFixture.open({ scheduler, disk }, models)
+  expect(next.at(0).nextOffset).toBeGreaterThan(0)
+})

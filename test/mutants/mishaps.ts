@@ -6,6 +6,7 @@ const restore = testedIn('services/restore/mishaps')
 const links = (file: string): ReturnType<typeof testedIn> =>
   testedIn(`services/links/rules/${file}`)
 const prefix = testedIn('log/archived-prefix')
+const repaired = testedIn('replication/repaired-producers')
 const ADOPTION = 'broker/history/adoption'
 const RESTORE = 'services/restore/broker'
 const STEWARD = 'services/links/broker/steward'
@@ -194,6 +195,39 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'takes the archived producers',
     'log/repair/rebuild',
     'await this.#addArchived(derived)',
+  ),
+  'repair-leaves-later-trailers': repaired(
+    'A restart keeps the producers that a follower has repaired',
+    'log/repair/rebuild',
+    'lacking.push(later)',
+  ),
+  'repair-leaves-sidecar': repaired(
+    'A power cut right after a repair',
+    'log/repair/rebuild',
+    'log.roll()',
+  ),
+  'repair-leaves-holes-in-windows': repaired(
+    'random history 9',
+    'log/state/producer-entry',
+    'const last = this.baseOffsetAt(this.count - 1)',
+    'const last = this.baseOffsetAt(0)',
+  ),
+  'eviction-outruns-repair': repaired(
+    'A follower evicts no segment',
+    'log/partition/partition-log',
+    'this.hidingSegment?.end ?? Infinity',
+    'Infinity',
+  ),
+  'stop-ends-repair-without-archive': repaired(
+    'into a repair keeps the archived producers',
+    'broker/partitions/replication',
+    'tier?.isClosed === true',
+  ),
+  'taken-name-takes-rename': testedIn('services/iceberg/columns')(
+    'A field is renamed again',
+    'services/iceberg/core/rows/identity',
+    '...byRename.map(confirmed)',
+    '...[]',
   ),
   'repair-revives-foreign-producers': testedIn('replication/damage-combinations')(
     'does not take a batch for a retry',

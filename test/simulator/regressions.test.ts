@@ -494,3 +494,44 @@ test(
     },
   ),
 )
+
+test.each([1, 2, 3])('A follower evicts once its last seal has ended, with seed %i', (seed) =>
+  scenario(
+    {
+      seed,
+      configs: { ...TIERED, 'local.retention.bytes': '1' },
+      settings: { 'log.retention.check.interval.ms': '500' },
+      bucket: { requestMs: [5, 10] },
+    },
+    async (it, cluster) => {
+      await it.produce('a')
+      await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
+      await it.produce('b')
+      await cluster.until(() => it.replica(2)?.log.localStart === 1)
+      await cluster.machine(2).stop()
+      await it.produce('c')
+      await cluster.until(() => it.replica(1)?.log.localStart === 2)
+      await cluster.machine(2).start()
+      await cluster.sleep(10_000)
+      expect(it.replica(2)?.log.localStart).toBe(2)
+    },
+  )(),
+)
+
+test('A stop with a full journal writes the topics that do not use it', () =>
+  SimCluster.run({ seed: 3, brokers: 1 }, async (cluster) => {
+    const { client } = cluster
+    const machine = cluster.machine(1)
+    const configs = { 'ack.after': 'memory', 'flush.ms': '600000' }
+    const quick = await client.createTopic('quick', { configs })
+    const safe = await client.createTopic('safe')
+    await client.produce(safe, ['a'])
+    await client.produce(quick, ['a', 'b'])
+    const free = machine.disk.faults.fill('journal/')
+    client.produceTo(1, safe, ['b']).catch(() => undefined)
+    await cluster.sleep(50)
+    await expect(machine.stop()).rejects.toThrow('journal is full')
+    free()
+    await machine.start()
+    expect(await client.readAll(quick)).toHaveLength(2)
+  }))

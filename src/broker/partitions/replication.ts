@@ -1,6 +1,7 @@
 // Provides the broker's services to its replicas: channels to the other brokers, requests to the
 // controller and the archive. It also ticks the replicas and hands leadership over at shutdown.
 import { ErrorCode } from '../../base/error-codes.ts'
+import { OperatingError } from '../../base/errors.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import type { ControllerApi } from '../../cluster/controller-api.ts'
 import type { BrokerIdentity } from '../../cluster/decision.ts'
@@ -88,7 +89,6 @@ export class Replication implements ReplicaHost {
   #isLeaving = false
   #hadLease = true
   #wasUnfit = false
-  #hadArchive = false
   /** The ticking replicas that the current round has yet to visit. */
   #unticked: Replica[] = []
   #roundTicks = 1
@@ -164,7 +164,10 @@ export class Replication implements ReplicaHost {
 
   async archivedProducers(log: PartitionLog, at: Offset): Promise<Uint8Array | null> {
     const { tier } = this.#deps
-    return tier === null ? null : this.#promptly(tier.producersAt(log, at), null)
+    const bytes = tier === null ? null : await this.#promptly(tier.producersAt(log, at), null)
+    // The tier closes before the partitions. The next start repeats the repair.
+    if (tier?.isClosed === true) throw new OperatingError('closed', 'The archive is closed')
+    return bytes
   }
 
   /** Awaits a request to the stores. Returns `fallback` if it fails or takes too long. */
@@ -182,10 +185,6 @@ export class Replication implements ReplicaHost {
       this.#wasUnfit = this.isUnfit()
       for (const replica of this.replicas) replica.activate()
     }
-    // A follower keeps archived segments until it sees the bucket. An idle leader says no more.
-    if (this.hasArchive() && !this.#hadArchive)
-      for (const replica of this.replicas) replica.trimAgain()
-    this.#hadArchive = this.hasArchive()
     this.#tickReplicas(nowMs, isUrgent)
     this.#publish(nowMs)
     this.channels.grant()
@@ -218,6 +217,8 @@ export class Replication implements ReplicaHost {
       if (replica === undefined) this.#unpublished = null
       replica?.sampleUse()
       replica?.publishOffsets()
+      // An eviction may have waited for the bucket, a seal or a repair. An idle leader is silent.
+      replica?.trimAgain()
     }
   }
 

@@ -200,6 +200,11 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     return this.#closed
   }
 
+  /** Whether `persist` would wait for the journal. */
+  get awaitsJournal(): boolean {
+    return this.#awaitingJournal.length > 0 || this.isTruncating
+  }
+
   /** Whether commits go straight to the segment. */
   get skipsJournal(): boolean {
     return this.#segmentCommit !== null
@@ -212,11 +217,23 @@ export class PartitionLog implements JournalOwner, DirtyLog {
 
   /**
    * The last segment whose trailer has the producers and will stay. A seal ends after its roll, or
-   * much later, and a truncation above `committed` would remove it again.
+   * much later, and a truncation above `committed` would remove it again. The trailers after a
+   * hiding segment may lack its producers.
    */
   newestSealedBelow(committed: number): Segment | undefined {
-    const open = this.segments.findIndex(({ sealed, end }) => sealed === null || end > committed)
+    const limit = Math.min(committed, this.hidingSegment?.end ?? Infinity)
+    const open = this.segments.findIndex(({ sealed, end }) => sealed === null || end > limit)
     return this.segments[open - 1]
+  }
+
+  /** The first segment whose producers a repair is about to restore. */
+  get hidingSegment(): Segment | undefined {
+    const { damage } = this.host
+    if (!damage.has(this.identity)) return undefined
+    const pending = damage.list(this.identity).filter(({ state }) => state !== 'unrepairable')
+    return this.segments.find(
+      ({ hidesProducers, path }) => hidesProducers && pending.some((one) => one.path === path),
+    )
   }
 
   /** Total size of the batches in all local segments. */

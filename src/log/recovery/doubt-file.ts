@@ -15,8 +15,8 @@ export const isOrphanedDoubt = (name: string, names: readonly string[]): boolean
   name.endsWith('.doubt') && !names.includes(name.replace(/doubt$/, 'seg'))
 
 /**
- * Puts the transactions up to the segment's end in doubt. Waits for space until `log` closes. An
- * open has no log and fails instead, because the deletions that free space would wait for it.
+ * Puts the producers and transactions up to the segment's end in doubt. Waits for space until `log`
+ * closes. An open has no log and fails instead, because the deletions would wait for it.
  */
 export async function doubt(
   host: LogHost,
@@ -24,6 +24,7 @@ export async function doubt(
   log?: { readonly closed: boolean },
 ): Promise<void> {
   segment.doubtFrom = 0
+  segment.hidesProducers = true
   const path = doubtPath(segment.path)
   const save = (): Promise<void> =>
     replaceFile(host.disk, path, new Uint8Array(0), { durable: true }).catch((error: unknown) => {

@@ -160,7 +160,6 @@ export class SegmentOpener {
     const sealed = must(segment.sealed, 'A snapshot is in a sealed segment')
     const producers = await this.#section(segment, sealed.producers(this.#limits()))
     if (producers !== null) return producers
-    segment.hidesProducers = true
     await doubt(this.#host, segment)
     return null
   }

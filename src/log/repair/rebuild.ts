@@ -5,8 +5,8 @@
 // segment is compacted itself. Such a segment counts as dirty again, because the copy may bring
 // back records that this log had removed.
 //
-// Later segments may have derived their transactions without this one. They are corrected first, so
-// that the repair is repeated after a crash.
+// Later segments may have derived their transactions and producers without this one. They are
+// corrected first, so that the repair is repeated after a crash.
 import { assert, must } from '../../base/assert.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
@@ -55,8 +55,12 @@ export interface RebuildOptions {
   readonly distrustsAll: boolean
   /** The state at the segment's base, if its own transactions were derived from a wrong one. */
   readonly before?: Producers
+  /** Producers of earlier batches that the segment's trailer lacks. */
+  readonly missed?: Producers
   /** Reads the encoded producers at `base` from the archive. Returns null if it cannot. */
   archivedProducers?(base: Offset): Promise<Uint8Array | null>
+  /** Called if the log, or its next recovery, may lack the producers of batches below `below`. */
+  losesProducers?(below: Offset): void
   /** Stops the rebuild, which then throws the abort reason. */
   readonly signal: AbortSignal
   /** Returns a copy that satisfies `isValidCopy`, or null if no source has the first offset. */
@@ -102,18 +106,16 @@ export async function rebuildSegment(
     // A copy may lack markers for transactions that were open at the start. A retry forgets those.
     if (rebuild.hasMisled && purgedTo < log.purgeOffset.value) throw goneError(segment)
     if (rebuild.hasMisled) await correctNext(log, segment, rebuild, options)
+    if (segment.hidesProducers) await restoreProducers(log, segment, rebuild, options)
     // The repair is worth more than the evidence, for example on a nearly full disk.
-    if (options.before === undefined) {
+    if (options.before === undefined && options.missed === undefined) {
       await copyAside(log.host, segment.path, rebuild.damaged).catch((error: unknown) => {
         if (!(error instanceof OperatingError)) throw error
       })
     }
     if (segment.isCompacted) await log.purgeOffset.raise(0)
-    replacement.hidesProducers = segment.hidesProducers
     isReplaced = await replaceSegments(log, [segment], file, replacement)
     if (!isReplaced) throw goneError(segment)
-    rebuild.restoreProducers()
-    replacement.hidesProducers = false
     await log.host.disk.remove(tailPath(segment.path))
     return null
   } finally {
@@ -139,6 +141,51 @@ async function correctNext(
   next.doubtFrom = 0
   log.reportDamage(next, 'read', `Offsets ${missing.from} to ${missing.to} are damaged`)
 }
+
+/** Gives the producers that `segment` has hidden to the log, and to each later snapshot. */
+async function restoreProducers(
+  log: PartitionLog,
+  segment: Segment,
+  rebuild: Rebuild,
+  { before: _, ...options }: RebuildOptions,
+): Promise<void> {
+  if (segment.removed || log.isTruncating || log.closed) throw goneError(segment)
+  const hidden = (): Producers => {
+    const producers = rebuild.producers()
+    producers.expire(log.host.clock.wallMs())
+    return producers
+  }
+  const sealed = log.segments.slice(log.segments.indexOf(segment) + 1, -1)
+  log.state.producers.adoptNewer(hidden())
+  // The sidecar of the active segment may lack them. Its trailer will have them.
+  log.roll()
+  await log.persist()
+  // A trailer passes its producers on, so the first that has them ends the search.
+  const lacking: Segment[] = []
+  for (const later of sealed) {
+    if (later.removed) throw goneError(later)
+    if ((await storedProducers(log, later))?.adoptNewer(hidden()) === false) break
+    lacking.push(later)
+  }
+  // The newest comes first, so that the search after a crash finds the rest.
+  for (const later of lacking.toReversed()) {
+    const missed = hidden()
+    const missing = await rebuildSegment(log, later, { ...options, distrustsAll: false, missed })
+    if (missing === null) continue
+    log.reportDamage(later, 'read', `Offsets ${missing.from} to ${missing.to} are damaged`)
+    // The records of `segment` must not wait for a source that may never come.
+    if (later === log.segments.at(-2)) options.losesProducers?.(segment.end)
+  }
+}
+
+/** The producers in a segment's trailer, or null if they are damaged. */
+const storedProducers = (log: PartitionLog, { sealed }: Segment): Promise<Producers | null> =>
+  must(sealed, 'A trailer is in a sealed segment')
+    .producers(log.state.producers.limits)
+    .catch((error: unknown) => {
+      if (!isDamage(error)) throw error
+      return null
+    })
 
 /** The open transactions, in a form that can be compared. */
 const openOf = ({ parts }: Producers): string =>
@@ -299,12 +346,7 @@ class Rebuild {
     const { base, end, sealed, aborted, isCompacted } = this.#segment
     const { lineage, producers: current } = this.#log.state
     assert(this.#end === end, 'A rebuilt segment has the offsets of the damaged one')
-    const stored = await must(sealed, 'A rebuilt segment is sealed')
-      .producers(current.limits)
-      .catch((error: unknown) => {
-        if (!isDamage(error)) throw error
-        return null
-      })
+    const stored = await storedProducers(this.#log, this.#segment)
     const derived = this.#state.producers
     const isDoubted =
       this.#options.before !== undefined ||
@@ -319,6 +361,7 @@ class Rebuild {
       if (isDoubted) setTransactions(stored, derived.parts.open.spans)
       this.#state.producers = stored
     }
+    if (this.#options.missed !== undefined) this.#state.producers.adoptNewer(this.#options.missed)
     const maxEpoch = leaderEpoch(Math.max(this.#epoch, sealed?.footer.maxEpoch ?? -1))
     return this.#file.seal({
       aborted: aborted.length > 0 && !isDoubted ? aborted : this.#aborted,
@@ -336,6 +379,7 @@ class Rebuild {
     if (!hidesProducers || this.#segment !== segments[0] || base <= logStart) return
     const bytes = await this.#options.archivedProducers?.(base)
     if (bytes) producers.adoptNewer(decodeProducers(new Reader(bytes), producers.limits))
+    else this.#options.losesProducers?.(base)
   }
 
   /**
@@ -359,13 +403,5 @@ class Rebuild {
     const to = new Writer(256)
     encodeProducers(this.#state.producers, to)
     return decodeProducers(new Reader(to.bytes()), this.#state.producers.limits)
-  }
-
-  /** Gives the log the producers that recovery could not read from the damaged segment. */
-  restoreProducers(): void {
-    const log = this.#log
-    if (!this.#segment.hidesProducers || log.closed) return
-    // The sidecar of the active segment may lack them. Its trailer will have them.
-    if (log.state.producers.adoptNewer(this.#state.producers)) log.roll()
   }
 }

@@ -60,7 +60,7 @@ export class Segment {
   #finalCheckpoint: Promise<void> | null = null
   /** Wall-clock time of the first append in ms, or -1 if empty. Used for time-based rolling. */
   firstAppendMs = -1
-  /** Set if recovery needed the producers in this segment's trailer and could not read them. */
+  /** Set if a later state was derived without the producers in this segment's trailer. */
   hidesProducers = false
   /** Until a repair, the transactions from this offset to the segment's end are not all known. */
   doubtFrom: number = Infinity

@@ -72,17 +72,28 @@ export class ProducerEntry {
     this.#window[at + 4] = timestampMs
   }
 
-  /** Fills the window with the batches of `other` that precede it. Returns their number. */
-  extendBack(other: ProducerEntry): number {
-    const before = this.count
-    for (let i = other.count - 1; i >= 0 && this.count > 0 && this.count < WINDOW_BATCHES; i--) {
-      if (other.epoch !== this.epoch || other.endOffsetAt(i) > this.baseOffsetAt(0)) continue
-      this.#oldest = (this.#oldest + WINDOW_BATCHES - 1) % WINDOW_BATCHES
-      this.count++
-      for (let field = 0; field < FIELDS; field++)
-        this.#window[this.#at(0) + field] = other.#window[other.#at(i) + field] as number
-    }
-    return this.count - before
+  /** Adds the batches of `other` that the window lacks before its last. Returns whether any fit. */
+  backfill(other: ProducerEntry): boolean {
+    if (other.epoch !== this.epoch || this.count === 0) return false
+    const own = this.#batches()
+    const last = this.baseOffsetAt(this.count - 1)
+    const added = other
+      .#batches()
+      .filter(([, , base]) => base < last && own.every((batch) => batch[2] !== base))
+    const kept = [...own, ...added].sort((a, b) => a[2] - b[2]).slice(-WINDOW_BATCHES)
+    this.count = 0
+    for (const batch of kept) this.push(...batch)
+    return added.some((batch) => kept.includes(batch))
+  }
+
+  #batches(): Parameters<ProducerEntry['push']>[] {
+    return Array.from({ length: this.count }, (_, i) => [
+      this.firstSequenceAt(i),
+      this.lastSequenceAt(i),
+      this.baseOffsetAt(i),
+      this.endOffsetAt(i),
+      this.timestampAt(i),
+    ])
   }
 
   /** Removes the batches below offset `end` from the window. */

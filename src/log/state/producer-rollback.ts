@@ -68,7 +68,7 @@ export function keepUnaffected(current: Producers, rebuilt: Producers, end: Offs
     if (copy.count === 0) continue
     const known = byId.get(entry.producerId)
     if (known === undefined) rebuilt.adopt(copy)
-    else if (known.count > 0) known.extendBack(copy)
+    else if (known.count > 0) known.backfill(copy)
     else if (known.epoch === entry.epoch) pushBelow(entry, end, known)
   }
 }

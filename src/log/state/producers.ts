@@ -317,7 +317,7 @@ export class Producers {
     for (const [id, entry] of other.#entries) {
       const known = this.#entries.get(id)
       const hasRoom = known !== undefined || this.#entries.size < this.limits.producersMax
-      if (known !== undefined && known.extendBack(entry) > 0) hasAdopted = true
+      if (known?.backfill(entry) === true) hasAdopted = true
       if (!hasRoom || endOf(entry) <= endOf(known)) continue
       if (entry.epoch < (known?.epoch ?? -1)) continue
       entry.transactionStart = known?.transactionStart ?? NONE

@@ -613,7 +613,9 @@ export class LogStore implements LogHost {
 
   /** After a failed stop, the journal restores all logs except those in `memory` mode. */
   #persistUnjournaled(): Promise<void> {
-    const logs = [...this.#logs.values()].filter(({ settings }) => settings.ackAfter === 'memory')
+    const logs = [...this.#logs.values()].filter(
+      (log) => log.settings.ackAfter === 'memory' && !log.awaitsJournal,
+    )
     return forEachConcurrent(logs, CLOSE_CONCURRENCY, (log) => log.persist().catch(() => undefined))
   }
 
@@ -623,6 +625,7 @@ export class LogStore implements LogHost {
     if (this.#commits.isScheduled) this.#commits.commit()
     this.#retryWrites()
     for (const log of this.#logs.values()) {
+      for (const { bytes } of log.segments) bytes.retryWrites()
       // Waiting appends join the last round. In a full journal they would block the shutdown.
       if (log.skipsJournal && this.#failure === null) log.stage(this.journal)
       log.returnToJournal()
@@ -642,9 +645,9 @@ export class LogStore implements LogHost {
     if (failure === null) {
       await this.#closeLogs().catch((error: unknown) => {
         failure = asError(error)
-        return this.#persistUnjournaled()
       })
     }
+    if (failure !== this.#failure) await this.#persistUnjournaled()
     await forEachConcurrent(this.#logs.values(), CLOSE_CONCURRENCY, (log) => log.abandon())
     await Promise.allSettled(this.#removing.values())
     // Abandoning the logs rejected their waiters, so these cannot hang on a failed store.

@@ -8,10 +8,10 @@
 // A follower that may not mix its compacted batches with the leader's copies the whole log.
 import { must } from '../../base/assert.ts'
 import { KafkaError, OperatingError, isClosed, isDamage } from '../../base/errors.ts'
-import { offset, type Offset } from '../../base/units.ts'
+import { offset } from '../../base/units.ts'
 import { backoffMs, sleep } from '../../flow/backoff.ts'
 import { REPAIR_RETRY } from '../../flow/retry-policies.ts'
-import type { Copy, Wanted } from '../../log/repair/rebuild.ts'
+import type { Copy, RebuildOptions, Wanted } from '../../log/repair/rebuild.ts'
 import { isValidCopy, rebuildSegment } from '../../log/repair/rebuild.ts'
 import { salvage } from '../../log/repair/salvage.ts'
 import type { Segment } from '../../log/segment/segment.ts'
@@ -127,23 +127,20 @@ export class Repairer {
     await log.compacting?.abort()
     if (segment.removed || segment.sealed === null) return
     const sources = new Sources(replica, must(this.#peers, 'A repairer has started'), signal)
-    const fetch = (wanted: Wanted): Promise<Copy | null> => sources.fetch(wanted)
-    const archivedProducers = async (base: Offset): Promise<Uint8Array | null> => {
-      const bytes = await this.#host.archivedProducers(log, base)
-      const at = { topicId: damage.topicId, partition: damage.index, below: base }
-      if (bytes === null) this.#host.telemetry.log('warn', 'a replica may store a retry twice', at)
-      return bytes
+    const options: RebuildOptions = {
+      tools,
+      signal,
+      distrustsAll: damage.finder === 'digest',
+      fetch: (wanted) => sources.fetch(wanted),
+      archivedProducers: (base) => this.#host.archivedProducers(log, base),
+      losesProducers: (below) => {
+        const at = { topicId: damage.topicId, partition: damage.index, below }
+        this.#host.telemetry.log('warn', 'a replica may store a retry twice', at)
+      },
     }
-    const distrustsAll = damage.finder === 'digest'
     const missing =
       (await this.#stillMissing(replica, segment, damage, sources)) ??
-      (await rebuildSegment(log, segment, {
-        tools,
-        distrustsAll,
-        fetch,
-        archivedProducers,
-        signal,
-      }))
+      (await rebuildSegment(log, segment, options))
     if (missing === null) {
       this.#setbacks.delete(damage.path)
       store.damage.repaired(damage)

@@ -3,6 +3,7 @@ import { asError } from '../../../src/base/errors.ts'
 import { simulateMembership } from '../../cluster/member/faults.ts'
 import { simulateShortages } from '../../log/shortage-scenario.ts'
 import { simulate as simulateRaft } from '../../raft/simulation.ts'
+import { runRetryHistory } from '../../replication/retry-history.ts'
 import { SIMULATED } from '../../survival/simulated/events.ts'
 import '../../survival/simulated/preload.ts'
 import { simulateEvent } from '../../survival/simulated/simulation.ts'
@@ -54,6 +55,7 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   membership: throwing(simulateMembership),
   tier: throwing((seed) => simulateTier(seed, noChaosCounts())),
   log: throwing(simulateShortages),
+  retries: throwing(runRetryHistory),
   raft: throwing(simulateRaft),
 }
 

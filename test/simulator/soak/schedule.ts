@@ -19,6 +19,7 @@ export const SHARES = {
   membership: 1,
   tier: 1,
   log: 1,
+  retries: 1,
   raft: 0.25,
 }
 /** A kind of simulation. */

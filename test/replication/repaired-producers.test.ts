@@ -1,0 +1,150 @@
+// Recovery can miss the producers of a damaged trailer, and later trailers then lack them too.
+// After the repair a retry is stored once, whatever has happened to the log in between.
+import { expect, test } from 'vitest'
+import { must } from '../../src/base/assert.ts'
+import { MiB, offset } from '../../src/base/units.ts'
+import { SectionKind, sectionOf } from '../../src/log/segment/segment-format.ts'
+import { encodeBatch } from '../simulator/records.ts'
+import { runRetryHistory } from './retry-history.ts'
+import { scenario, type Scenario } from './scenario.ts'
+import { logOf, pathOf } from './segment-damage.ts'
+
+const LONE = { brokers: 1, replicas: [1] }
+const TIERED = {
+  configs: {
+    'remote.storage.enable': 'true',
+    'tier.upload.max.lag.ms': '10000',
+    'local.retention.bytes': '1',
+  },
+  settings: { 'log.retention.check.interval.ms': '500', 'journal.file.bytes': String(16 * MiB) },
+}
+
+/** Returns the function that sends the first batch of a producer, with the same bytes each time. */
+function senderOf({ cluster, topic }: Scenario): (producerId: number) => Promise<number> {
+  const createdMs = cluster.clock.wallMs()
+  return (producerId) => {
+    const producer = { producerId, producerEpoch: 0, baseSequence: 0 }
+    return cluster.client.produce(
+      topic,
+      encodeBatch([{ key: 'k', value: 'v' }], createdMs, producer),
+    )
+  }
+}
+
+/** Ends a broker, and damages the producers of its first segment. */
+async function damage(it: Scenario, broker: number, end: 'stop' | 'kill'): Promise<void> {
+  const machine = it.cluster.machine(broker)
+  const { path, sealed } = must(logOf(it, broker).segments[0], 'A log has a segment')
+  const section = sectionOf(must(sealed, 'It is sealed').footer, SectionKind.producers)
+  await machine[end]()
+  machine.files.flip(path, must(section, 'It exists').position)
+}
+
+/** Leaves producer 8 only in the archive, and 9 in the only sealed segment of `broker`. */
+async function archive(it: Scenario, broker: number, megabytes = 0) {
+  const send = senderOf(it)
+  await send(8)
+  await it.cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
+  await send(9)
+  for (let i = 0; i < 2 * megabytes; i++) await it.produce('x'.repeat(500_000))
+  await it.cluster.until(() => logOf(it, broker).localStart === 1)
+  return send
+}
+
+/** Broker 2 comes back with a damaged trailer, and must seal the next segment to catch up. */
+async function catchUp(it: Scenario): Promise<void> {
+  const end = logOf(it, 1).nextOffset
+  await damage(it, 2, 'stop')
+  await it.produce('missed')
+  await it.cluster.until(() => logOf(it, 1).localStart === end)
+  await it.cluster.machine(2).start()
+  await it.caughtUp(2)
+  await it.cluster.sleep(10_000)
+}
+
+test(
+  'A restart keeps the repaired producers if a transaction was open at the damage',
+  scenario(LONE, async (it, cluster) => {
+    const send = senderOf(it)
+    const machine = cluster.machine(1)
+    await send(8)
+    const producer = { producerId: 9, producerEpoch: 0, baseSequence: 0, transactional: true }
+    const open = encodeBatch([{ key: 'k', value: 'v' }], cluster.clock.wallMs(), producer)
+    must(it.replica(1)?.leader, 'It leads').appendOwn(open)
+    logOf(it, 1).roll()
+    await it.produce('next')
+    await cluster.sleep(1000)
+    await damage(it, 1, 'kill')
+    await machine.start()
+    expect(await send(8)).toBe(0)
+    await machine.stop()
+    await machine.start()
+    expect(await send(8)).toBe(0)
+  }),
+)
+
+test.each([1, 2, 3])('A restart keeps the producers that a follower has repaired: %i', (seed) =>
+  scenario({ ...TIERED, seed }, async (it, cluster) => {
+    const send = await archive(it, 2)
+    await catchUp(it)
+    await cluster.machine(2).stop()
+    await cluster.machine(2).start()
+    await it.caughtUp(2)
+    await it.moveTo([2])
+    expect([await send(8), await send(9)]).toEqual([0, 1])
+  })(),
+)
+
+test.each([false, true])(
+  'A power cut right after a repair keeps its producers. With a truncation between: %s',
+  (truncates) =>
+    scenario({ ...LONE, settings: TIERED.settings }, async (it, cluster) => {
+      const send = senderOf(it)
+      const machine = cluster.machine(1)
+      await send(8)
+      logOf(it, 1).roll()
+      await cluster.sleep(1000)
+      // The repair cannot write its file, so the log goes on without the producers.
+      const free = machine.disk.faults.fill(pathOf(it, 1, 0).replace('.seg', '.cleaned'))
+      await damage(it, 1, 'stop')
+      await machine.start()
+      await it.produce('sealed')
+      logOf(it, 1).roll()
+      for (let i = 0; i < 2; i++) await it.produce('x'.repeat(400_000))
+      await logOf(it, 1).persist()
+      free()
+      await cluster.until(() => cluster.logged('a segment was repaired').length > 0)
+      if (truncates) await logOf(it, 1).truncate(offset(3), logOf(it, 1).epoch)
+      await machine.powerCut()
+      await machine.start()
+      expect(await send(8)).toBe(0)
+    })(),
+)
+
+test('A follower evicts no segment whose producers a repair has yet to restore', () => {
+  const latencies = { transferMs: [1, 4], syncMs: [2, 10], entriesMs: [0.05, 0.5] } as const
+  return scenario({ ...TIERED, disk: { latencies } }, async (it) => {
+    const send = await archive(it, 2, 20)
+    await catchUp(it)
+    expect(logOf(it, 2).localStart).toBe(logOf(it, 1).localStart)
+    await it.moveTo([2])
+    expect([await send(8), await send(9)]).toEqual([0, 1])
+  })()
+})
+
+test.each([50, 100, 150, 200])('A stop %i ms into a repair keeps the archived producers', (ms) =>
+  scenario({ ...LONE, ...TIERED, bucket: { requestMs: [80, 120] } }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    const send = await archive(it, 1)
+    await damage(it, 1, 'stop')
+    await machine.start()
+    await cluster.until(() => cluster.logged('a segment is damaged').length > 0)
+    await cluster.sleep(ms)
+    await machine.stop()
+    await machine.start()
+    expect(await send(8)).toBe(0)
+    expect(cluster.logged('may store a retry twice')).toEqual([])
+  })(),
+)
+
+test.each([1, 3, 9])('Retries stay known through the random history %i', runRetryHistory)
