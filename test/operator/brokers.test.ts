@@ -193,7 +193,7 @@ test('The operator leaves the feature level of a single broker alone', async () 
   const broker = await startBroker({ dataDir: diskOf(9), ...listeners, logLevel: 'silent' })
   const client = await Client.connect([broker.kafka], new AbortController().signal)
   const health = await observeHealth(client, false).finally(async () => {
-    await client.close()
+    client.close()
     await broker.close()
   })
   expect(health.holdsLevel).toBe(true)

@@ -115,7 +115,7 @@ test.each([false, true])(
       free()
       await cluster.until(() => cluster.logged('a segment was repaired').length > 0)
       if (truncates) await logOf(it, 1).truncate(offset(3), logOf(it, 1).epoch)
-      await machine.powerCut()
+      machine.powerCut()
       await machine.start()
       expect(await send(8)).toBe(0)
     })(),

@@ -54,7 +54,8 @@ class History {
 
   async #write(): Promise<void> {
     const producerId = 1 + this.#random.below(6)
-    const offsets = this.#offsets.getOrInsert(producerId, [])
+    const offsets = this.#offsets.get(producerId) ?? []
+    this.#offsets.set(producerId, offsets)
     offsets.push(await this.#send(producerId, offsets.length))
   }
 
@@ -63,7 +64,7 @@ class History {
     const [it, random] = [this.#it, this.#random]
     const { cluster } = it
     const machine = cluster.machine(id)
-    const end = async (): Promise<void> => await machine[pick(random, ENDS)]()
+    const end = (): Promise<void> => Promise.resolve(machine[pick(random, ENDS)]())
     const newest = it.replica(id)?.log.segments.findLast(({ sealed }) => sealed !== null)
     const section = newest?.sealed && sectionOf(newest.sealed.footer, SectionKind.producers)
     await end()
