@@ -207,7 +207,7 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'log.roll()',
   ),
   'repair-leaves-holes-in-windows': repaired(
-    'random history 9',
+    'Retries stay known',
     'log/state/producer-entry',
     'const last = this.baseOffsetAt(this.count - 1)',
     'const last = this.baseOffsetAt(0)',
@@ -219,12 +219,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'Infinity',
   ),
   'stop-ends-repair-without-archive': repaired(
-    'into a repair keeps the archived producers',
+    'A stop %i ms into a repair',
     'broker/partitions/replication',
     'tier?.isClosed === true',
   ),
-  'taken-name-takes-rename': testedIn('services/iceberg/columns')(
-    'A field is renamed again',
+  'taken-name-takes-rename': testedIn('services/iceberg/identity')(
+    'A rename passes over',
     'services/iceberg/core/rows/identity',
     '...byRename.map(confirmed)',
     '...[]',

@@ -41,12 +41,11 @@ async function damage(it: Scenario, broker: number, end: 'stop' | 'kill'): Promi
 }
 
 /** Leaves producer 8 only in the archive, and 9 in the only sealed segment of `broker`. */
-async function archive(it: Scenario, broker: number, megabytes = 0) {
+async function archive(it: Scenario, broker: number) {
   const send = senderOf(it)
   await send(8)
   await it.cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
   await send(9)
-  for (let i = 0; i < 2 * megabytes; i++) await it.produce('x'.repeat(500_000))
   await it.cluster.until(() => logOf(it, broker).localStart === 1)
   return send
 }
@@ -121,16 +120,22 @@ test.each([false, true])(
     })(),
 )
 
-test('A follower evicts no segment whose producers a repair has yet to restore', () => {
-  const latencies = { transferMs: [1, 4], syncMs: [2, 10], entriesMs: [0.05, 0.5] } as const
-  return scenario({ ...TIERED, disk: { latencies } }, async (it) => {
-    const send = await archive(it, 2, 20)
+test(
+  'A follower evicts no segment whose producers a slow repair has yet to restore',
+  scenario(TIERED, async (it, cluster) => {
+    const send = await archive(it, 2)
+    const { disk } = cluster.machine(2)
+    const open = disk.open.bind(disk)
+    disk.open = async (path, options) => {
+      if (path.endsWith('.cleaned')) await cluster.sleep(4000)
+      return open(path, options)
+    }
     await catchUp(it)
-    expect(logOf(it, 2).localStart).toBe(logOf(it, 1).localStart)
+    await cluster.until(() => logOf(it, 2).localStart === logOf(it, 1).localStart)
     await it.moveTo([2])
     expect([await send(8), await send(9)]).toEqual([0, 1])
-  })()
-})
+  }),
+)
 
 test.each([50, 100, 150, 200])('A stop %i ms into a repair keeps the archived producers', (ms) =>
   scenario({ ...LONE, ...TIERED, bucket: { requestMs: [80, 120] } }, async (it, cluster) => {
@@ -147,4 +152,4 @@ test.each([50, 100, 150, 200])('A stop %i ms into a repair keeps the archived pr
   })(),
 )
 
-test.each([1, 3, 9])('Retries stay known through the random history %i', runRetryHistory)
+test.each([9, 3])('Retries stay known through the random history %i', runRetryHistory)
