@@ -66,3 +66,17 @@ test('onDemand() opens nothing and logs nothing if the broker stops during the l
   await new Promise(setImmediate)
   expect(events).toEqual([])
 })
+
+test('onDemand() loads again after a failure', async () => {
+  let loads = 0
+  const part = onDemand(new Supervisor(() => undefined), {
+    name: 'the part',
+    code: () => (loads++ === 0 ? Promise.reject(new Error('EMFILE')) : Promise.resolve(null)),
+    open: () => ({ isOpen: true }),
+    isNeeded: (delta) => delta === null,
+  })
+  await part.start()
+  await new Promise(setImmediate)
+  part.onMetadata(DELTA)
+  await expect.poll(() => part.loaded()).toEqual({ isOpen: true })
+})

@@ -37,16 +37,24 @@ export function onDemand<Code, Part>(
   let part: ReturnType<typeof plan.open> | null = null
   let opening: Promise<Part> | null = null
   let isClosed = false
+  let isDue = false
   const service = (): Promise<Part> =>
-    (opening ??= plan.code().then((code) => {
-      if (isClosed) throw new OperatingError('closed', 'The broker is stopping: retry later')
-      part = plan.open(code)
-      part.start?.()
-      return part
-    }))
+    (opening ??= plan.code().then(
+      (code) => {
+        if (isClosed) throw new OperatingError('closed', 'The broker is stopping: retry later')
+        part = plan.open(code)
+        part.start?.()
+        return part
+      },
+      (error: unknown) => {
+        // A load needs a free file descriptor. The next request or change of metadata tries again.
+        opening = null
+        throw error
+      },
+    ))
   const follow = (delta: ImageDelta | null): void => {
     if (delta !== null) part?.onMetadata?.(delta)
-    if (opening !== null || plan.isNeeded?.(delta) !== true) return
+    if (opening !== null || !(isDue ||= plan.isNeeded?.(delta) === true)) return
     const opened = service().catch((error: unknown) => {
       if (!isClosed) throw error
     })
