@@ -109,6 +109,15 @@ test('A field is renamed again after another has taken its first name', async ()
   }
 })
 
+test('The field that has taken a name is renamed, and the first is dropped', async () => {
+  const schemas = [avro(['b', 'int', { aliases: ['a'] }]), avro(['c', 'int', { aliases: ['a'] }])]
+  const table = new Filled(schemas, [
+    [1, { b: 1 }],
+    [2, { c: 2 }],
+  ])
+  expect(await table.rows()).toEqual([{ b: '1' }, { c: '2' }])
+})
+
 test('Fields that swap their names keep their columns', async () => {
   const [before, after] = [
     { a: '2', b: '1' },

@@ -371,3 +371,27 @@ test('A table that began as text says that those rows have no fields', () =>
     await lake.caughtUp()
     expect([await lake.rows(), await notesOf(lake)]).toMatchObject([[{ cart: 1 }, { cart: 2 }], []])
   }))
+
+const [OLD, NET] = [
+  ['amount', 'int'],
+  ['net', 'int', { aliases: ['amount'] }],
+] as const
+const TOTAL = ['total', 'int', { aliases: ['amount'] }] as const
+
+test.each([
+  ['an old record meets two heirs', [[OLD], [OLD, NET], [TOTAL, NET]], [1, 0, 2, 0]],
+  ['no record has the rename', [[OLD], [NET], [OLD, ['x', 'int']]], [0, 2]],
+] as const)('The table says that a column may have two fields if %s', (_, versions, order) =>
+  withLake(async (lake) => {
+    const senders = []
+    for (const fields of versions) {
+      const source = avro(
+        ...fields.map(([name, type, more]) => [name, type, { ...more, default: 0 }] as const),
+      )
+      const value = Object.fromEntries(fields.map(([name]) => [name, 1]))
+      senders.push(serializer(await lake.register(source), source)(value))
+    }
+    for (const at of order) await lake.add(must(senders[at], 'A record'))
+    expect((await notesOf(lake)).join()).toContain('may have values of')
+  }),
+)

@@ -113,7 +113,9 @@ export function match(
       !isNumbered(field.owners[0]) &&
       (mayPrecede(endOf(field, name)) ||
         aliases.some((a) =>
-          a === field.name ? id === 0 || field.firstId <= id : wasCalled(field, a),
+          a === field.name
+            ? id === 0 || field.firstId <= id
+            : wasCalled(field, a) && (id === 0 || id <= field.lastId),
         )),
   ]
   const found = new Map<Member, Identity>()

@@ -114,10 +114,17 @@ function* links(
         const isBefore = (isKept ? field.firstId : field.lastId) < rank
         if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
         const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
-        const isApplied = (one: Identity): boolean =>
-          wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
+        const isApplied = (one: Identity): boolean => {
+          const end = endOf(one, from)
+          if (end === undefined) return false
+          // A field that had the name on both sides of the rename has taken values of the heir.
+          const spans = field.lastId >= end && (endOf(field, from) ?? Infinity) > end
+          return field.firstId >= end || (one.firstId < rank && !spans)
+        }
         if (!isRepeated && heirs.some(isApplied)) continue
         names.add(to)
+        if (isKept && heirs.length === 0 && field.lastId > rank)
+          yield [field, `may have values of two fields, because version ${version} renames ${from}`]
         for (const heir of heirs.filter(({ lastId }) => lastId >= rank || isRepeated)) {
           const cause = `because version ${version} has the alias ${from} for ${to}`
           yield [field, `may have values of ${heir.name}, ${cause}`]
