@@ -107,7 +107,6 @@ export class Leader implements Partition {
   /** End offset of the acks=1 appends that have been or are about to be acknowledged. */
   #leaderAckedEnd = NONE
   #resigned = false
-  #forgotten: TopicRules['copied']
   #refusal: Refusal | null = null
   #endPending: (() => void) | null = null
   /** Number of the latest leadership check. */
@@ -196,10 +195,10 @@ export class Leader implements Partition {
 
   forgetForeignProducers(): void {
     const { copied } = this.#rules
-    if (copied === undefined || copied === this.#forgotten || !this.isOpen) return
-    // A repair may still bring some back.
-    if (!this.log.segments.some(({ hidesProducers }) => hidesProducers)) this.#forgotten = copied
-    this.log.state.producers.forget({ ...copied, end: copied.ends[this.index] ?? 0 })
+    const { producers } = this.log.state
+    if (copied === undefined || copied === producers.forgotten || !this.isOpen) return
+    producers.forgotten = copied
+    producers.forget({ ...copied, end: copied.ends[this.index] ?? 0 })
   }
 
   /** Makes producers wait for `pending`. */

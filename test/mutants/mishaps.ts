@@ -231,8 +231,8 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   ),
   'repair-revives-foreign-producers': testedIn('replication/damage-combinations')(
     'does not take a batch for a retry',
-    'replication/leader',
-    'if (!this.log.segments.some(({ hidesProducers }) => hidesProducers))',
+    'log/state/producers',
+    'this.forgotten = null',
     '',
   ),
   'stand-in-blames-trimmed-archive': testedIn('services/diskless/reads')(

@@ -1,6 +1,6 @@
 // Damage that meets another feature: idempotence, DeleteRecords, the purge rule, a full disk, an
 // upgrade, or earlier damage that nothing could repair.
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { MiB } from '../../src/base/units.ts'
 import { parseTwin } from '../../src/flow/twin-file.ts'
@@ -105,11 +105,12 @@ describe('A lone broker', () => {
       log.roll()
       await cluster.sleep(1000)
       // A promoted mirror leads before its repair has ended.
-      const segment = Object.assign(must(log.segments[0], 'It is sealed'), { hidesProducers: true })
+      const segment = must(log.segments[0], 'It is sealed')
       const leader = must(it.replica(1)?.leader, 'It leads')
       const copied = { producerIds: 10, ends: [1], atMs: cluster.clock.wallMs() }
       leader.configure({ ...leader.rules, copied })
       leader.forgetForeignProducers()
+      segment.hidesProducers = true
       log.reportDamage(segment, 'recovery', 'A bit has flipped')
       await cluster.until(() => cluster.logged('a segment was repaired').length > 0)
       expect(await cluster.client.produce(it.topic, batch)).toBe(1)
@@ -247,3 +248,28 @@ test.each([
     expect(await it.values()).toEqual(values.slice(25))
   })(),
 )
+
+test('An encrypted follower truncates a whole segment whose header is damaged', () => {
+  vi.stubEnv('STRATALOG_TEST_ENCRYPTED', '1')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  return scenario({}, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    await it.produce('shared')
+    await cluster.sleep(500)
+    cluster.isolate([1])
+    for (const value of ['lost', 'lost too']) {
+      logOf(it, 1).roll()
+      const batch = encodeBatch([{ key: 'k', value }], cluster.clock.wallMs())
+      must(it.replica(1)?.leader, 'It leads').appendOwn(batch)
+    }
+    await cluster.until(async () => (await cluster.client.leaderOf(it.topic)) !== 1)
+    await it.produce('next')
+    const path = pathOf(it, 1, 1)
+    await machine.stop()
+    cluster.heal()
+    machine.files.flip(path, 30)
+    await machine.start()
+    await it.caughtUp(1)
+    expect(cluster.logged('log store failed')).toEqual([])
+  })()
+})

@@ -4,10 +4,11 @@ import { expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { MiB, offset } from '../../src/base/units.ts'
 import { SectionKind, sectionOf } from '../../src/log/segment/segment-format.ts'
+import type { Segment } from '../../src/log/segment/segment.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { runRetryHistory } from './retry-history.ts'
 import { scenario, type Scenario } from './scenario.ts'
-import { logOf, pathOf } from './segment-damage.ts'
+import { logOf, offsetsOn, pathOf } from './segment-damage.ts'
 
 const LONE = { brokers: 1, replicas: [1] }
 const TIERED = {
@@ -31,13 +32,27 @@ function senderOf({ cluster, topic }: Scenario): (producerId: number) => Promise
   }
 }
 
+/** The path and position of a section of a trailer. */
+function spotOf(segment?: Segment, kind: SectionKind = SectionKind.producers): [string, number] {
+  const { path, sealed } = must(segment, 'The segment exists')
+  return [path, must(sectionOf(must(sealed, 'It is sealed').footer, kind), 'It exists').position]
+}
+
 /** Ends a broker, and damages the producers of its first segment. */
 async function damage(it: Scenario, broker: number, end: 'stop' | 'kill'): Promise<void> {
   const machine = it.cluster.machine(broker)
-  const { path, sealed } = must(logOf(it, broker).segments[0], 'A log has a segment')
-  const section = sectionOf(must(sealed, 'It is sealed').footer, SectionKind.producers)
+  const spot = spotOf(logOf(it, broker).segments[0])
   await machine[end]()
-  machine.files.flip(path, must(section, 'It exists').position)
+  machine.files.flip(...spot)
+}
+
+function slowRepairs({ cluster }: Scenario, broker: number): void {
+  const { disk } = cluster.machine(broker)
+  const open = disk.open.bind(disk)
+  disk.open = async (path, options) => {
+    if (path.endsWith('.cleaned')) await cluster.sleep(4000)
+    return open(path, options)
+  }
 }
 
 /** Leaves producer 8 only in the archive, and 9 in the only sealed segment of `broker`. */
@@ -124,12 +139,7 @@ test(
   'A follower evicts no segment whose producers a slow repair has yet to restore',
   scenario(TIERED, async (it, cluster) => {
     const send = await archive(it, 2)
-    const { disk } = cluster.machine(2)
-    const open = disk.open.bind(disk)
-    disk.open = async (path, options) => {
-      if (path.endsWith('.cleaned')) await cluster.sleep(4000)
-      return open(path, options)
-    }
+    slowRepairs(it, 2)
     await catchUp(it)
     await cluster.until(() => logOf(it, 2).localStart === logOf(it, 1).localStart)
     await it.moveTo([2])
@@ -153,3 +163,81 @@ test.each([50, 100, 150, 200])('A stop %i ms into a repair keeps the archived pr
 )
 
 test.each([9, 3])('Retries stay known through the random history %i', runRetryHistory)
+
+test.each([1, 2])(
+  'The repair of %i old files rewrites no others for an expired producer',
+  (count) => {
+    const settings = { ...TIERED.settings, 'producer.id.expiration.ms': '5000' }
+    return scenario({ settings }, async (it, cluster) => {
+      const machine = cluster.machine(2)
+      const send = senderOf(it)
+      for (let i = 0; i < 8; i++) {
+        await (i === 1 ? send(8) : it.produce('x'.repeat(1000)))
+        await cluster.sleep(200)
+        logOf(it, 2).roll()
+        await cluster.until(() => logOf(it, 2).state.producers.size === 0)
+      }
+      const [spot, next] = [spotOf(logOf(it, 2).segments[1]), pathOf(it, 2, 2)]
+      await machine.stop()
+      if (count === 1) machine.files.remove(spot[0])
+      else for (const [path, at] of [spot, [next, 500] as const]) machine.files.flip(path, at)
+      const written = new Set<string>()
+      machine.disk.faults.plan(({ kind, path }) => {
+        if (kind === 'write' && path.endsWith('.cleaned')) written.add(path)
+        return null
+      })
+      await machine.start()
+      await it.caughtUp(2)
+      await offsetsOn(it, 2)
+      await cluster.until(() => cluster.logged('a segment was repaired').length === count)
+      expect(written.size).toBe(count)
+    })()
+  },
+)
+
+test(
+  'Two damaged trailers lose no archived producer',
+  scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    const send = await archive(it, 1)
+    await it.produce('next')
+    logOf(it, 1).roll()
+    await cluster.sleep(100)
+    const [first, second] = logOf(it, 1).segments
+    const spots = [spotOf(first, SectionKind.lineage), spotOf(first), spotOf(second)]
+    await machine.stop()
+    for (const spot of spots) machine.files.flip(...spot)
+    await machine.start()
+    expect(await send(8)).toBe(0)
+  }),
+)
+
+test(
+  'A repair that fails warns that the log goes on without its producers',
+  scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+    await archive(it, 1)
+    cluster.machine(1).disk.faults.fill(pathOf(it, 1, 0).replace('.seg', '.cleaned'))
+    await damage(it, 1, 'stop')
+    await cluster.machine(1).start()
+    await cluster.sleep(5000)
+    expect(cluster.logged('may store a retry twice')).toHaveLength(1)
+  }),
+)
+
+test(
+  'A stop ends a repair that waits for a full journal',
+  scenario({ ...LONE, settings: TIERED.settings }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    await senderOf(it)(8)
+    logOf(it, 1).roll()
+    await cluster.sleep(1000)
+    await damage(it, 1, 'stop')
+    slowRepairs(it, 1)
+    await machine.start()
+    await cluster.until(() => it.replica(1)?.leader?.isOpen === true)
+    machine.disk.faults.fill('journal/')
+    cluster.client.produceTo(1, it.topic, ['waits']).catch(() => undefined)
+    await cluster.sleep(10_000)
+    await expect(machine.stop()).rejects.toThrow('journal is full')
+  }),
+)

@@ -10,13 +10,15 @@ import type { LogHost } from '../store/log-host.ts'
 /** Path of a segment's doubt file. */
 export const doubtPath = (segmentPath: string): string => `${segmentPath.slice(0, -4)}.doubt`
 
-/** Whether `name` is the doubt file of a segment that is not among `names`. */
-export const isOrphanedDoubt = (name: string, names: readonly string[]): boolean =>
-  name.endsWith('.doubt') && !names.includes(name.replace(/doubt$/, 'seg'))
+/** Whether `name` is the doubt file of a deleted segment. From `start` on, one may be missing. */
+export const isOrphanedDoubt = (name: string, names: readonly string[], start: number): boolean =>
+  name.endsWith('.doubt') &&
+  Number(name.slice(0, 20)) < start &&
+  !names.includes(name.replace(/doubt$/, 'seg'))
 
 /**
- * Puts the producers and transactions up to the segment's end in doubt. Waits for space until `log`
- * closes. An open has no log and fails instead, because the deletions would wait for it.
+ * Puts the transactions up to the segment's end in doubt. Waits for space until `log` closes. An
+ * open has no log and fails instead, because the deletions that free space would wait for it.
  */
 export async function doubt(
   host: LogHost,
@@ -24,7 +26,6 @@ export async function doubt(
   log?: { readonly closed: boolean },
 ): Promise<void> {
   segment.doubtFrom = 0
-  segment.hidesProducers = true
   const path = doubtPath(segment.path)
   const save = (): Promise<void> =>
     replaceFile(host.disk, path, new Uint8Array(0), { durable: true }).catch((error: unknown) => {

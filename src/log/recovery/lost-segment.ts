@@ -49,7 +49,6 @@ export function lostSegment(host: LogHost, identity: PartitionIdentity, range: L
   const sealed = new SealedSegment(host.crypto, bytes.source(dataLength), host.indexes, footer)
   const aborted = new AbortedList()
   const segment = new Segment(host, { base, bytes, aborted, sealed, builder: null, tail: null })
-  segment.hidesProducers = true
   segment.doubtFrom = base
   return segment
 }

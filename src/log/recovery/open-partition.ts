@@ -137,7 +137,8 @@ export class PartitionOpening {
       bases.shift()
     }
     for (const name of names) {
-      if (isUnfinished(name) || isOrphanedDoubt(name, names) || name === SPARE_FILE_NAME)
+      const isOrphan = isOrphanedDoubt(name, names, this.#starts.local)
+      if (isUnfinished(name) || isOrphan || name === SPARE_FILE_NAME)
         await this.#host.disk.remove(`${directory}/${name}`)
     }
     const { seed } = this.#entry
@@ -263,7 +264,7 @@ export class PartitionOpening {
       maxTimestamp,
     })
     segment.doubtFrom = await this.#opener.loseTransactions(base, partial)
-    this.#opener.damaged.set(segment, reason)
+    this.#opener.addStub(segment, reason)
     this.#segments.push(segment)
     this.#hasExcess = false
     this.#hole = null

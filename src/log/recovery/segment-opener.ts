@@ -77,6 +77,8 @@ export class SegmentOpener {
   #first = true
   /** The last sealed segment, until its producer snapshot is loaded or superseded. */
   #snapshot: Segment | null = null
+  /** The stubs since the last snapshot. A later snapshot on disk has their producers. */
+  #stubs: Segment[] = []
   /** The segments that need a repair, with the reasons. */
   readonly damaged: Map<Segment, string> = new Map()
 
@@ -147,6 +149,12 @@ export class SegmentOpener {
 
   /** Loads the producers from the last sealed segment, unless a later snapshot superseded them. */
   async loadProducers(): Promise<void> {
+    for (const stub of this.#stubs.splice(0)) {
+      const { doubtFrom } = stub
+      await doubt(this.#host, stub)
+      stub.doubtFrom = doubtFrom
+      stub.hidesProducers = true
+    }
     const segment = this.#snapshot
     if (segment === null) return
     this.#snapshot = null
@@ -160,6 +168,7 @@ export class SegmentOpener {
     const sealed = must(segment.sealed, 'A snapshot is in a sealed segment')
     const producers = await this.#section(segment, sealed.producers(this.#limits()))
     if (producers !== null) return producers
+    segment.hidesProducers = true
     await doubt(this.#host, segment)
     return null
   }
@@ -179,6 +188,13 @@ export class SegmentOpener {
     for (const { firstOffset } of partial?.aborted.spans ?? []) from = Math.min(from, firstOffset)
     setTransactions(producers, [])
     return Math.min(from, base)
+  }
+
+  /** Notes a stub. It hides producers only if a recovery has gone on without a later snapshot. */
+  addStub(stub: Segment, reason: string): void {
+    this.damaged.set(stub, reason)
+    stub.hidesProducers = this.#has(doubtPath(stub.path))
+    if (!stub.hidesProducers) this.#stubs.push(stub)
   }
 
   /** Returns null if a section is damaged. A repair derives it from the batches again. */
@@ -214,6 +230,7 @@ export class SegmentOpener {
     if (isRepaired) await host.disk.remove(doubtPath(path))
     this.#first = false
     this.#snapshot = segment
+    this.#stubs = []
     return segment
   }
 
@@ -240,6 +257,7 @@ export class SegmentOpener {
     this.#first = false
     if (loaded.builder === null) await this.loadProducers()
     this.#snapshot = null
+    this.#stubs = []
     const builder = loaded.builder ?? new SegmentBuilder(base, crypto)
     const aborted = loaded.aborted ?? new AbortedList()
     const checkpointed = builder.dataLength

@@ -42,6 +42,5 @@ export async function correctActive(
   setTransactions(log.state.producers, before.parts.open.spans)
   // The trailer replaces a sidecar that has the wrong transactions.
   log.roll()
-  await log.persist()
   return true
 }

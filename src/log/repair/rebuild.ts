@@ -12,6 +12,7 @@ import { OperatingError, isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
 import { Writer } from '../../base/writer.ts'
+import { orAborted } from '../../flow/arrivals.ts'
 import type { FileRange } from '../../ports/disk.ts'
 import { buildBatch } from '../../record/builder.ts'
 import * as header from '../../record/header.ts'
@@ -132,8 +133,9 @@ async function correctNext(
 ): Promise<void> {
   const next = log.segments.find(({ base }) => base === segment.end)
   if (next === undefined) throw goneError(segment)
-  if (next === log.active && (await correctActive(log, next, rebuild.producers()))) return
-  if (next.sealed === null) await log.persist()
+  if (next === log.active && (await correctActive(log, next, rebuild.producers())))
+    return persist(log, options.signal)
+  if (next.sealed === null) await persist(log, options.signal)
   if (next.removed || next.sealed === null) throw goneError(next)
   const before = rebuild.producers()
   const missing = await rebuildSegment(log, next, { ...options, distrustsAll: false, before })
@@ -159,7 +161,7 @@ async function restoreProducers(
   log.state.producers.adoptNewer(hidden())
   // The sidecar of the active segment may lack them. Its trailer will have them.
   log.roll()
-  await log.persist()
+  await persist(log, options.signal)
   // A trailer passes its producers on, so the first that has them ends the search.
   const lacking: Segment[] = []
   for (const later of sealed) {
@@ -176,6 +178,12 @@ async function restoreProducers(
     // The records of `segment` must not wait for a source that may never come.
     if (later === log.segments.at(-2)) options.losesProducers?.(segment.end)
   }
+}
+
+/** Persists the log. That may wait for a full journal, and a closing log waits for its repair. */
+async function persist(log: PartitionLog, signal: AbortSignal): Promise<void> {
+  await orAborted(log.persist(), signal)
+  signal.throwIfAborted()
 }
 
 /** The producers in a segment's trailer, or null if they are damaged. */
@@ -210,6 +218,7 @@ async function extendFront(
     if (segment !== log.segments[0] || log.closed) return
     const extended = lostSegment(log.host, log.identity, { base, end, dataLength, maxTimestamp })
     extended.doubtFrom = 0
+    extended.hidesProducers = segment.hidesProducers
     log.segments[0] = extended
     log.reportDamage(extended, 'recovery', 'The file is missing')
     await segment.remove()
@@ -266,7 +275,9 @@ class Rebuild {
     const segment = this.#segment
     const index = log.segments.indexOf(segment)
     if (index < 0) throw goneError(segment)
-    this.#state.producers = this.#options.before ?? (await producersBefore(log, index))
+    // Unless some are hidden, the log knows the producers of a damaged trailer before this one.
+    const isNeeded = log.segments.some(({ hidesProducers }) => hidesProducers)
+    this.#state.producers = this.#options.before ?? (await producersBefore(log, index, isNeeded))
     while (this.#end < segment.end) {
       this.#options.signal.throwIfAborted()
       if (segment.removed) throw goneError(segment)
@@ -375,8 +386,10 @@ class Rebuild {
   /** The first trailer was the only local record of the producers of archived batches. */
   async #addArchived(producers: Producers): Promise<void> {
     const { segments, logStart } = this.#log
-    const { base, hidesProducers } = this.#segment
-    if (!hidesProducers || this.#segment !== segments[0] || base <= logStart) return
+    const { base } = this.#segment
+    // The repair of a later segment starts from this trailer.
+    const isNeeded = segments.some(({ hidesProducers }) => hidesProducers)
+    if (!isNeeded || this.#segment !== segments[0] || base <= logStart) return
     const bytes = await this.#options.archivedProducers?.(base)
     if (bytes) producers.adoptNewer(decodeProducers(new Reader(bytes), producers.limits))
     else this.#options.losesProducers?.(base)

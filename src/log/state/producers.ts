@@ -101,6 +101,8 @@ export class Producers {
   readonly limits: ProducerLimits
   /** How long the latest evicted producer had been idle, or null. Its reader may reset it. */
   evictedAfterMs: number | null = null
+  /** The caller's token for the last `forget`. A repair may bring producers back, and clears it. */
+  forgotten: object | null = null
   readonly #entries = new Map<number, ProducerEntry>()
   readonly #open = new OpenTransactions()
   readonly #verdict: MutableVerdict = {
@@ -312,6 +314,7 @@ export class Producers {
    */
   adoptNewer(other: Producers): boolean {
     let hasAdopted = false
+    this.forgotten = null
     const endOf = (entry: ProducerEntry | undefined): number =>
       entry === undefined || entry.count === 0 ? -1 : entry.endOffsetAt(entry.count - 1)
     for (const [id, entry] of other.#entries) {

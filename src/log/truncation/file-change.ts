@@ -1,7 +1,7 @@
 // Applies a truncation, a reset or a removal to a partition's files. The ledger records the change
 // before it starts and clears it when it is durable, so startup can repeat an interrupted one.
 // Every step therefore tolerates files that are already changed or missing.
-import { FormatError } from '../../base/errors.ts'
+import { FormatError, isDamage } from '../../base/errors.ts'
 import { forEachConcurrent } from '../../flow/for-each.ts'
 import { parentDirectory } from '../../flow/whole-file.ts'
 import type { DiskFile } from '../../ports/disk.ts'
@@ -67,8 +67,13 @@ async function truncateFiles(
     })
   const stem = offsetName(segmentBase)
   for (const name of await disk.list(directory)) {
-    if (name === `${stem}.seg`) await edit(name, truncateData)
-    else if (name === `${stem}.tail`) await edit(name, truncateSidecar)
+    if (name === `${stem}.seg`) {
+      // An encrypted file with a damaged header does not open. None of its bytes are kept.
+      await edit(name, truncateData).catch((error: unknown) => {
+        if (position > 0 || !isDamage(error)) throw error
+        return disk.remove(`${directory}/${name}`)
+      })
+    } else if (name === `${stem}.tail`) await edit(name, truncateSidecar)
     else if (/^\d{20}\.(seg|tail)$/.test(name) && name > stem) {
       await disk.remove(`${directory}/${name}`)
     }

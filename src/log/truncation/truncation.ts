@@ -156,17 +156,24 @@ async function seedOfFirst(log: TruncatedLog): Promise<LedgerEntry['seed']> {
   return { base, producers: to.bytes() }
 }
 
-/** Reads the producer state before segment `index`. If that is damaged, the state is empty. */
-export async function producersBefore(log: TruncatedLog, index: number): Promise<Producers> {
+/**
+ * Reads the producer state before segment `index`. If that is damaged, the state is empty, and with
+ * `isNeeded` the repair must restore it to the later snapshots.
+ */
+export async function producersBefore(
+  log: TruncatedLog,
+  index: number,
+  isNeeded = true,
+): Promise<Producers> {
   const { base } = must(log.segments[index], 'The segment exists')
-  const producers = await storedBefore(log, index)
+  const producers = await storedBefore(log, index, isNeeded)
   // Compaction has settled all earlier records, and may have purged their markers.
   const isSettled = log.segments[index - 1]?.isCompacted ?? log.logStart >= base
   if (isSettled && base <= log.purgeOffset.value) setTransactions(producers, [])
   return producers
 }
 
-async function storedBefore(log: TruncatedLog, index: number): Promise<Producers> {
+async function storedBefore(log: TruncatedLog, index: number, isNeeded = true): Promise<Producers> {
   const { host, state, segments } = log
   const previous = segments[index - 1]
   if (previous !== undefined) {
@@ -176,6 +183,7 @@ async function storedBefore(log: TruncatedLog, index: number): Promise<Producers
     const { limits } = state.producers
     return log.reading(previous, 'read', sealed.producers(limits)).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error
+      previous.hidesProducers ||= isNeeded
       await doubt(host, previous, log)
       return new Producers(limits)
     })

@@ -87,8 +87,7 @@ export class Repairer {
       .catch((error: unknown) => {
         if (!(error instanceof OperatingError) && !isDamage(error)) throw error
         this.#postpone(damage, null)
-        if (!isClosed(error))
-          store.damage.unrepairable(damage, { ...damage, reason: error.message })
+        if (!isClosed(error)) this.#giveUp(log, damage, { ...damage, reason: error.message })
       })
       .finally(() => {
         this.#running--
@@ -133,10 +132,7 @@ export class Repairer {
       distrustsAll: damage.finder === 'digest',
       fetch: (wanted) => sources.fetch(wanted),
       archivedProducers: (base) => this.#host.archivedProducers(log, base),
-      losesProducers: (below) => {
-        const at = { topicId: damage.topicId, partition: damage.index, below }
-        this.#host.telemetry.log('warn', 'a replica may store a retry twice', at)
-      },
+      losesProducers: (below) => this.#warn(damage, below),
     }
     const missing =
       (await this.#stillMissing(replica, segment, damage, sources)) ??
@@ -149,11 +145,27 @@ export class Repairer {
     this.#postpone(damage, missing)
     const { from, to } = missing
     const reason = `No reachable replica or bucket has offsets ${from} to ${to}`
-    store.damage.unrepairable(damage, { from, to, reason })
+    this.#giveUp(log, damage, { from, to, reason })
     if (segment.removed) return
     const { failures } = must(this.#setbacks.get(damage.path), 'A failure has been noted')
     if (sources.wasNeverShared) replica.abandonFrom(from)
     else if (sources.clashesWithLeader && failures >= MIX_ATTEMPTS_MAX) replica.startOver()
+  }
+
+  /** From now on the log accepts idempotent writes and evicts, even without hidden producers. */
+  #giveUp(
+    log: Replica['log'],
+    damage: Damage,
+    found: Pick<Damage, 'from' | 'to' | 'reason'>,
+  ): void {
+    const hiding = log.hidingSegment
+    if (hiding?.path === damage.path) this.#warn(damage, hiding.end)
+    this.#host.store.damage.unrepairable(damage, found)
+  }
+
+  #warn({ topicId, index: partition }: Damage, below: number): void {
+    const at = { topicId, partition, below }
+    this.#host.telemetry.log('warn', 'a replica may store a retry twice', at)
   }
 
   /** Asks for what the last attempt lacked, which is much cheaper than another rewrite. */
