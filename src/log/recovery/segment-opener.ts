@@ -151,7 +151,8 @@ export class SegmentOpener {
   async loadProducers(): Promise<void> {
     for (const stub of this.#stubs.splice(0)) {
       const { doubtFrom } = stub
-      await doubt(this.#host, stub)
+      // A file would hide that the whole directory was lost, which the ledger has yet to record.
+      if (this.#names.size > 0) await doubt(this.#host, stub)
       stub.doubtFrom = doubtFrom
       stub.hidesProducers = true
     }
