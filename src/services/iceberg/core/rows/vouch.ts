@@ -4,9 +4,9 @@
 //
 // Each check replaces the doubts. Only a rebuild ends staleness.
 import type { Columns, Identity, Proof } from '../format/columns.ts'
-import { hasOtherSchema, parsed, textsOf, withStale, type Reason } from './history.ts'
+import { hasOtherSchema, withStale, type Reason } from './history.ts'
 import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './identity.ts'
-import { shortened, simpleName } from './source.ts'
+import { recordsIn, threadsOf, type Thread, type Threads } from './threads.ts'
 import { hasAliases, type Subjects, type Version } from './versions.ts'
 
 /** An alias of an Avro field, in the first of consecutive versions that have it. */
@@ -22,33 +22,10 @@ interface Alias {
   isKept: boolean
 }
 
-interface Declared {
-  readonly name?: unknown
-  readonly aliases?: unknown
-  readonly fields?: unknown
-}
-
-type Renames = Pick<Alias, 'from' | 'to' | 'owners'>[]
-const RENAMES = new WeakMap<Version, Renames>()
-
-function renamesIn(version: Version): Renames {
-  const namesOf = (json: Declared | null): string[] =>
-    [json?.name, json?.aliases]
-      .flat()
-      .flatMap((name) => (typeof name === 'string' ? shortened(simpleName(name)) : []))
-  const renames = RENAMES.get(version) ?? []
-  const visit = (_: string, json: Declared | null): unknown => {
-    if (!Array.isArray(json?.fields)) return json
-    const owners = namesOf(json).map((name) => `avro:${name}`)
-    for (const [to = '', ...olds] of (json.fields as (Declared | null)[]).map(namesOf))
-      for (const from of olds) renames.push({ from, to, owners })
-    return json
-  }
-  if (!RENAMES.has(version) && hasAliases(version))
-    for (const text of textsOf(version)) parsed(text, visit)
-  RENAMES.set(version, renames)
-  return renames
-}
+const renamesIn = (version: Version): Pick<Alias, 'from' | 'to' | 'owners'>[] =>
+  (hasAliases(version) ? recordsIn(version) : []).flatMap(({ owners, fields }) =>
+    fields.flatMap(([to, ...olds]) => olds.map((from) => ({ from, to, owners }))),
+  )
 
 /** Returns the aliases by their old names. Withdrawn versions do not count. */
 function aliasesOf({ all, ancestors }: Subjects): Map<string, Alias[]> {
@@ -114,23 +91,49 @@ function* links(
         const isBefore = (isKept ? field.firstId : field.lastId) < rank
         if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
         const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
-        const isApplied = (one: Identity): boolean => {
-          const end = endOf(one, from)
-          if (end === undefined) return false
-          // A field that had the name on both sides of the rename has taken values of the heir.
-          const spans = field.lastId >= end && (endOf(field, from) ?? Infinity) > end
-          return field.firstId >= end || (one.firstId < rank && !spans)
-        }
+        const isApplied = (one: Identity): boolean =>
+          wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
         if (!isRepeated && heirs.some(isApplied)) continue
         names.add(to)
-        if (isKept && heirs.length === 0 && field.lastId > rank)
-          yield [field, `may have values of two fields, because version ${version} renames ${from}`]
         for (const heir of heirs.filter(({ lastId }) => lastId >= rank || isRepeated)) {
           const cause = `because version ${version} has the alias ${from} for ${to}`
           yield [field, `may have values of ${heir.name}, ${cause}`]
           yield [heir, `may lack the values in ${field.name}, ${cause}`]
         }
       }
+    }
+  }
+}
+
+/** Returns the threads of each subject that has aliases. Withdrawn versions do not count. */
+function threadsIn({ all, ancestors }: Subjects): Map<string, Threads>[] {
+  const ranked = (version: Version): [Version, number][] => {
+    const { rank = 0, standing } = ancestors.get(version.id ?? 0) ?? {}
+    return standing === 'withdrawn' ? [] : [[version, rank]]
+  }
+  return all
+    .filter((versions) => versions.some(hasAliases))
+    .map((versions) =>
+      threadsOf(versions.toSorted((a, b) => a.version - b.version).flatMap(ranked)),
+    )
+}
+
+/** Yields each field whose first and last schema have it, but as two different fields. */
+function* mixes(
+  subjects: readonly ReadonlyMap<string, Threads>[],
+  fields: readonly Identity[],
+): Generator<[Identity, string]> {
+  for (const field of fields) {
+    const { name, former, owners, firstId, lastId } = field
+    const names = [name, ...former.map(([old]) => old)]
+    for (const threads of subjects.flatMap((one) => owners.flatMap((o) => one.get(o) ?? []))) {
+      const all = names.flatMap((each) => threads.of(each))
+      const at = (rank: number): Thread[] =>
+        all.filter((one) => names.includes(one.names.get(rank) ?? ''))
+      const [first, last] = [at(firstId), at(lastId)]
+      if (first.length * last.length === 0 || first.some((one) => last.includes(one))) continue
+      const shared = names.find((each) => threads.of(each).length > 1) ?? name
+      yield [field, `may have values of two fields that have had the name ${shared}`]
     }
   }
 }
@@ -175,6 +178,7 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
   const { ancestors, lines } = subjects
   const standings = new Map([...ancestors.values()].map((one) => [one.rank, one.standing]))
   const aliases = aliasesOf(subjects)
+  const threads = threadsIn(subjects)
   const stale = new Set<Reason>(hasOtherSchema(columns, subjects) ? ['ids'] : [])
   const isIn = (line: ReadonlySet<number>, [, , low, high]: Proof): boolean =>
     line.has(low) || line.has(high)
@@ -198,7 +202,11 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const others = new Map([...links(aliases, fields), ...shifts(fields)])
+    const others = new Map([
+      ...mixes(threads, fields),
+      ...links(aliases, fields),
+      ...shifts(fields),
+    ])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
   return withStale(next, [...stale])
