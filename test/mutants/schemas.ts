@@ -91,6 +91,12 @@ export const SCHEMA_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'count: count + 1',
     'count: 1',
   ),
+  'table-ignores-threads': testedIn('services/iceberg/identity')(
+    'A table warns whenever',
+    'services/iceberg/core/rows/vouch',
+    '...tangled,',
+    '',
+  ),
   'table-trusts-adopted-epochs': testedIn('services/iceberg/forks')(
     'An adoption gives a table the records that reuse its offsets and its epoch',
     'broker/history/adoption',

@@ -20,6 +20,6 @@ test('A rename passes over a field that has only taken one of its aliases', () =
 
 test('A table warns whenever random renames make it mix or split fields', () => {
   for (let seed = 1; seed <= 300; seed++) runRenameHistory(seed)
-  // In these, a field that has taken a name is renamed, and arrives before the first holder.
-  for (const seed of [1889, 3676, 7626]) runRenameHistory(seed)
+  // Few histories are as hard as these.
+  for (const seed of [1889, 3676, 7626, 25462, 26196]) runRenameHistory(seed)
 })

@@ -105,35 +105,40 @@ function* links(
   }
 }
 
-/** Returns the threads of each subject that has aliases. Withdrawn versions do not count. */
-function threadsIn({ all, ancestors }: Subjects): Map<string, Threads>[] {
+/** Returns the threads of the subjects that have aliases. Withdrawn versions do not count. */
+function threadsIn({ all, ancestors }: Subjects): [owner: string, Threads][] {
   const ranked = (version: Version): [Version, number][] => {
     const { rank = 0, standing } = ancestors.get(version.id ?? 0) ?? {}
-    return standing === 'withdrawn' ? [] : [[version, rank]]
+    return standing === 'withdrawn' || rank === 0 ? [] : [[version, rank]]
   }
   return all
     .filter((versions) => versions.some(hasAliases))
-    .map((versions) =>
-      threadsOf(versions.toSorted((a, b) => a.version - b.version).flatMap(ranked)),
-    )
+    .map((versions) => versions.toSorted((a, b) => a.version - b.version))
+    .flatMap((versions) => [...threadsOf(versions.flatMap(ranked))])
 }
 
-/** Yields each field whose first and last schema have it, but as two different fields. */
-function* mixes(
-  subjects: readonly ReadonlyMap<string, Threads>[],
-  fields: readonly Identity[],
-): Generator<[Identity, string]> {
+/** Yields the fields that are not one thread of a record, and those that share one. */
+function* tangles(threads: Threads, fields: readonly Identity[]): Generator<[Identity, string]> {
+  const holders = new Map<Thread, Identity>()
   for (const field of fields) {
-    const { name, former, owners, firstId, lastId } = field
-    const names = [name, ...former.map(([old]) => old)]
-    for (const threads of subjects.flatMap((one) => owners.flatMap((o) => one.get(o) ?? []))) {
-      const all = names.flatMap((each) => threads.of(each))
-      const at = (rank: number): Thread[] =>
-        all.filter((one) => names.includes(one.names.get(rank) ?? ''))
-      const [first, last] = [at(firstId), at(lastId)]
-      if (first.length * last.length === 0 || first.some((one) => last.includes(one))) continue
-      const shared = names.find((each) => threads.of(each).length > 1) ?? name
+    const { name, former, firstId, lastId } = field
+    const names = [name, ...former.map(([old]) => old)].filter((one) => threads.of(one).length > 0)
+    const all = names.flatMap((one) => threads.of(one))
+    const isAt = (thread: Thread, rank: number): boolean =>
+      names.includes(thread.names.get(rank) ?? '')
+    // The subject may lack these schemas.
+    if (![firstId, lastId].every((rank) => all.some((one) => isAt(one, rank)))) continue
+    const own = all.find(
+      (one) => isAt(one, firstId) && isAt(one, lastId) && names.every((n) => one.known.has(n)),
+    )
+    const other = own && holders.get(own)
+    if (own === undefined) {
+      const shared = names.find((one) => threads.of(one).length > 1) ?? name
       yield [field, `may have values of two fields that have had the name ${shared}`]
+    } else if (other === undefined) holders.set(own, field)
+    else if (other.name !== name && !other.isStranded && !field.isStranded) {
+      yield [field, `may lack the values in ${other.name}, which is another name of this field`]
+      yield [other, `may lack the values in ${name}, which is another name of this field`]
     }
   }
 }
@@ -202,11 +207,13 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const others = new Map([
-      ...mixes(threads, fields),
-      ...links(aliases, fields),
-      ...shifts(fields),
+    const tangled = threads.flatMap(([owner, own]) => [
+      ...tangles(
+        own,
+        fields.filter(({ owners }) => owners.includes(owner)),
+      ),
     ])
+    const others = new Map([...tangled, ...links(aliases, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
   return withStale(next, [...stale])
