@@ -13,6 +13,7 @@ import { OperatingError } from '../base/errors.ts'
 import { alignDown, KiB, MiB } from '../base/units.ts'
 import { DIRECT_ALIGNMENT } from '../ports/disk.ts'
 import type { DiskFile } from '../ports/disk.ts'
+import { fileCalls, isLent } from './descriptors/lending.ts'
 import { closeDescriptor } from './descriptors/reserve.ts'
 import { diskError, errnoOf } from './disk-error.ts'
 import { RUNTIME } from './process/runtime.ts'
@@ -80,7 +81,7 @@ export class PlatformFile implements DiskFile {
       else if (lacksWritev) this.#writeGathered(at, parts)
       else this.#writeMany(at, parts)
     } catch (error) {
-      throw this.#translateError('write to', error)
+      throw isLent(error) ? lentError(this.path, error) : this.#translateError('write to', error)
     }
   }
 
@@ -203,7 +204,7 @@ export class PlatformFile implements DiskFile {
 
   #write(bytes: Uint8Array, from: number, length: number, position: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      fs.write(this.#fd, bytes, from, length, position, (error, count) => {
+      fileCalls.write(this.#fd, bytes, from, length, position, (error, count) => {
         if (error) reject(error)
         else resolve(count)
       })
@@ -227,7 +228,7 @@ export class PlatformFile implements DiskFile {
 
   #read(into: Uint8Array, from: number, length: number, position: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      fs.read(this.#fd, into, from, length, position, (error, count) => {
+      fileCalls.read(this.#fd, into, from, length, position, (error, count) => {
         if (error) reject(error)
         else resolve(count)
       })
@@ -240,7 +241,7 @@ export class PlatformFile implements DiskFile {
       const changes = this.#changes
       if (this.#isDsync && changes === this.#syncedChanges) return
       await new Promise<void>((resolve, reject) => {
-        fs.fdatasync(this.#fd, (error) => {
+        fileCalls.fdatasync(this.#fd, (error) => {
           if (error) reject(this.#markBroken('sync', error))
           else if (this.#broken === null) resolve()
           else reject(this.#broken)
@@ -255,7 +256,7 @@ export class PlatformFile implements DiskFile {
     return this.#run('truncate', () => {
       this.#checkWritable()
       return new Promise((resolve, reject) => {
-        fs.ftruncate(this.#fd, size, (error) => {
+        fileCalls.ftruncate(this.#fd, size, (error) => {
           this.#changes++
           if (error) reject(error)
           else resolve()
@@ -268,7 +269,7 @@ export class PlatformFile implements DiskFile {
     let size = 0
     await this.#run('measure', () => {
       return new Promise((resolve, reject) => {
-        fs.fstat(this.#fd, (error, stats) => {
+        fileCalls.fstat(this.#fd, (error, stats) => {
           if (error) return reject(error)
           size = stats.size
           resolve()
@@ -336,3 +337,10 @@ const NO_SPACE_CODES = new Set(['ENOSPC', 'EDQUOT'])
 
 const noProgressError = (path: string): OperatingError =>
   new OperatingError('broken', `Cannot write to ${path}: the write made no progress`)
+
+/**
+ * Another thread took the last descriptor just as an operation began. The kind is `full`, because
+ * the journal repeats a write after no other error.
+ */
+const lentError = (path: string, cause: unknown): OperatingError =>
+  new OperatingError('full', `Cannot write to ${path}: no file descriptor is free`, cause)

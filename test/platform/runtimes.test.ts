@@ -23,6 +23,14 @@ for (const [runtime, flags] of commands) {
     expect(stdout.trim()).toBe('ok')
   })
 
+  it(`an open file works on ${runtime} while no descriptor is free`, async () => {
+    const check = join(import.meta.dirname, 'shortage-check.ts')
+    const command = [join(bin, runtime), ...flags, check, testFolder()]
+    const limited = ['-c', 'ulimit -n 200 && exec "$0" "$@"', ...command]
+    const { stdout } = await promisify(execFile)('bash', limited, { timeout: 60_000 })
+    expect(stdout.trim()).toBe('ok')
+  })
+
   it(`lock() held on ${runtime} excludes this process until that one dies`, async () => {
     const root = testFolder()
     const { child, line } = startHolder(root, runtime)

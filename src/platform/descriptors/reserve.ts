@@ -44,6 +44,16 @@ export function reserveDescriptors(count: number): () => void {
 /** Whether the process or the system has no descriptor left. */
 const isExhausted = (error: unknown): boolean => /^EN?M?FILE$/.test(errnoOf(error))
 
+/** Whether a descriptor is free now. Another thread may take it at any time. */
+export function hasFreeDescriptor(): boolean {
+  try {
+    fs.closeSync(fs.openSync(SPARE_PATH, 'r'))
+    return true
+  } catch (error) {
+    return !isExhausted(error)
+  }
+}
+
 /**
  * Runs `open`, which needs one descriptor. If none is free, releases a spare and runs the
  * synchronous equivalent `openSync`. Pass false for `staysOpen` if the operation closes its
