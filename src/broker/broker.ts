@@ -48,7 +48,7 @@ export const Broker = {
   ): Promise<Broker> {
     let member: ClusterMember | undefined
     const telemetry = withTopicNames(given.telemetry, (id) => member?.image().topicById(id)?.name)
-    const supervisor = createSupervisor(telemetry)
+    const supervisor = createSupervisor(telemetry, given.clock)
     const ports = supervisedPorts({ ...given, telemetry }, supervisor)
     const services = new Services(ports.clock, supervisor, (error) => options.onFailure(error))
     const watch = ports.watchAssertions ?? watchAssertions

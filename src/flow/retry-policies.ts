@@ -15,6 +15,8 @@ export const CLIENT_RETRY: RetryPolicy = { firstMs: 50, waitMsMax: 1_000 }
 export const SERVICE_RETRY: RetryPolicy = { firstMs: 100, waitMsMax: 2_000 }
 /** The repair of a damaged segment waits for a sound copy. */
 export const REPAIR_RETRY: RetryPolicy = { firstMs: 250, waitMsMax: 8_000 }
+/** The load of a service's code waits for a free file descriptor. */
+export const LOAD_RETRY: RetryPolicy = { firstMs: 250, waitMsMax: 8_000 }
 /** A small request to a bucket, which must succeed soon after an outage. */
 export const BUCKET_RETRY: RetryPolicy = { firstMs: 500, waitMsMax: 5_000 }
 /** A commit to an Iceberg table, which reads the table's state again. */

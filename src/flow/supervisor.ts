@@ -6,12 +6,15 @@
 //   any state ──a failed assertion, or an exception in a callback──▶ halted
 import { AssertionError, assert } from '../base/assert.ts'
 import { OperatingError, asError } from '../base/errors.ts'
+import type { Clock } from '../ports/clock.ts'
 
 /** Receives the name and error of each failed task. It must not throw. */
 export type TaskFailed = (task: string, error: unknown) => void
 
 /** Watches named promises. */
 export class Supervisor {
+  /** The clock of tasks that retry by themselves. Its callbacks need `guard`. */
+  readonly clock: Clock | undefined
   readonly #onFailure: TaskFailed
   readonly #running = new Map<Promise<void>, string>()
   readonly #haltListeners = new Set<(bug: Error) => void>()
@@ -19,7 +22,8 @@ export class Supervisor {
   #bug: Error | null = null
 
   /** `onFailure` is called once per failed task, until the supervisor halts. */
-  constructor(onFailure: TaskFailed) {
+  constructor(onFailure: TaskFailed, clock?: Clock) {
+    this.clock = clock
     this.#onFailure = onFailure
   }
 

@@ -1,9 +1,17 @@
 // Opens the heavy part of a service with its first request, or once the metadata shows that the
 // cluster uses it. From then on the part follows the broker's life cycle. A cluster pays nothing
 // for a service that it does not use.
+//
+// A load needs a free file descriptor. After a failure the next request or change of metadata tries
+// again. A part that the metadata calls for also retries on a timer, as the cluster may be idle.
+import { must } from '../../base/assert.ts'
 import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
+import { backoffMs } from '../../flow/backoff.ts'
+import { LogLimiter } from '../../flow/log-limiter.ts'
+import { LOAD_RETRY } from '../../flow/retry-policies.ts'
 import type { Supervisor } from '../../flow/supervisor.ts'
+import type { Cancel } from '../../ports/clock.ts'
 import type { Service } from './services.ts'
 
 /** How and when a part opens. */
@@ -34,31 +42,42 @@ export function onDemand<Code, Part>(
   supervisor: Supervisor,
   plan: Plan<Code, Part>,
 ): OnDemand<Part> {
+  const clock = must(supervisor.clock, 'The supervisor of a broker has a clock')
+  const lines = new LogLimiter()
   let part: ReturnType<typeof plan.open> | null = null
   let opening: Promise<Part> | null = null
   let isClosed = false
   let isDue = false
+  let failures = 0
+  let cancelRetry: Cancel | undefined
   const service = (): Promise<Part> =>
     (opening ??= plan.code().then(
       (code) => {
         if (isClosed) throw new OperatingError('closed', 'The broker is stopping: retry later')
+        cancelRetry?.()
         part = plan.open(code)
         part.start?.()
         return part
       },
       (error: unknown) => {
-        // A load needs a free file descriptor. The next request or change of metadata tries again.
         opening = null
+        cancelRetry?.()
+        if (isDue && !isClosed)
+          cancelRetry = clock.after(backoffMs(++failures, LOAD_RETRY), () => supervisor.guard(load))
         throw error
       },
     ))
-  const follow = (delta: ImageDelta | null): void => {
-    if (delta !== null) part?.onMetadata?.(delta)
-    if (opening !== null || !(isDue ||= plan.isNeeded?.(delta) === true)) return
+  const load = (): void => {
+    if (opening !== null || supervisor.bug !== null) return
     const opened = service().catch((error: unknown) => {
-      if (!isClosed) throw error
+      // A part that has failed to open is not tried again, so that error is always logged.
+      if (!isClosed && (opening !== null || lines.admits(clock.monotonicMs()))) throw error
     })
     supervisor.watch(`load ${plan.name}`, opened)
+  }
+  const follow = (delta: ImageDelta | null): void => {
+    if (delta !== null) part?.onMetadata?.(delta)
+    if (part === null && (isDue ||= plan.isNeeded?.(delta) === true)) load()
   }
   const using: OnDemand<Part>['with'] = (use) => (part === null ? service().then(use) : use(part))
   const method =
@@ -74,6 +93,7 @@ export function onDemand<Code, Part>(
     onMetadata: follow,
     close(isClean) {
       isClosed = true
+      cancelRetry?.()
       return part?.close?.(isClean)
     },
   }

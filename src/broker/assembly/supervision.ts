@@ -4,16 +4,17 @@ import { KafkaError } from '../../base/errors.ts'
 import { haltingClock, haltingDisk, haltingListener } from '../../flow/halting.ts'
 import { haltingNetwork, haltingStore } from '../../flow/halting.ts'
 import { Supervisor } from '../../flow/supervisor.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import type { TlsTransport } from '../../ports/tls.ts'
 import type { BrokerPorts } from '../options.ts'
 
 /** Creates the supervisor of a broker. */
-export function createSupervisor(telemetry: Telemetry): Supervisor {
+export function createSupervisor(telemetry: Telemetry, clock: Clock): Supervisor {
   const supervisor = new Supervisor((name, error) => {
     const level = error instanceof KafkaError ? 'warn' : 'error'
     telemetry.log(level, 'background work failed', { name, error: String(error) })
-  })
+  }, clock)
   supervisor.onHalt((bug) => {
     telemetry.log('error', 'broker halted by a bug', { error: bug.stack ?? String(bug) })
   })
