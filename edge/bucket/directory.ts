@@ -207,7 +207,8 @@ export class TopicDirectory {
         name,
         partitions: topic.partitions.size,
         settings,
-        ...linkInfo(image, topic),
+        // The broker's setting affects only the retry id of a mirror, which takes no writes.
+        ...linkInfo(image, topic, true),
       }
       const replicas = topic.partitions.get(0)?.replicas.length ?? 1
       topics.set(name, replicas > 1 ? { ...info, replicas } : info)

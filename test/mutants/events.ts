@@ -132,7 +132,12 @@ export const RARE_EVENT_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'leaderEpoch(batchView, 0) === INTAKE_EVENT',
     'true',
   ),
-  'events-ignore-level': rare('A cluster below level 5', SERVICE, 'image.isAlone', 'true'),
+  'events-ignore-level': rare(
+    'A cluster below level 5',
+    SERVICE,
+    'return allowsHistory(',
+    'return true || allowsHistory(',
+  ),
   'checkpoint-outlives-loss': rare('An event of a lost disk', RECALL, 'rewinds, gaps,', 'rewinds,'),
   'event-outlives-skip': rare(
     'An event whose record an operator',

@@ -45,7 +45,7 @@ export const PUSH_MUTANTS: Readonly<Record<string, Mutant>> = {
   'mirror-pushes': bug('push/broker/standing', "role.state === 'writable'", 'true'),
   'push-id-names-its-cluster': bug(
     'push/broker/standing',
-    'retryIdOf(image, roleOf(image, id)) ?? id',
+    'retryIdOf(image, roleOf(image, id), true) ?? id',
     'id',
   ),
 }

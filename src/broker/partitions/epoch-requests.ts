@@ -12,12 +12,14 @@ import type { ClusterImage } from '../../cluster/image.ts'
 import { partitionDirectory } from '../../log/store/log-host.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import type { Settings } from '../../config/settings.ts'
 import type { EpochRequests } from '../../replication/host.ts'
 import { OffsetGap } from '../../tier/bucket/offset-gap.ts'
 
 interface Ports {
   readonly clock: Clock
   readonly telemetry: Pick<Telemetry, 'log'>
+  readonly settings: Settings
 }
 
 interface Member {
@@ -43,7 +45,7 @@ export function epochRequests(ports: Ports, member: Member): EpochRequests {
       void change({ topicId, index, epoch, ...wanted }),
     async recordGap({ topicId, index }, epoch, reached) {
       const used = Math.max(reached, lastGapEndOf(member.image(), topicId, index))
-      if (!recordsGaps(member.image())) return used
+      if (!recordsGaps(member.image(), ports.settings.broker.finalizesFeatures)) return used
       const gap = { topicId, index, epoch, end: new OffsetGap(offset(used)).end }
       await record(gap)
       if (isRecorded(member.image(), gap)) return used

@@ -110,7 +110,7 @@ export class Replication implements ReplicaHost {
     this.metrics = replicationMetrics(telemetry)
     this.channels = new Channels({ store, isUnfit: () => this.isUnfit() })
     this.pacing = new Pacing(store.clock, () => settings.broker.backfillBytesPerSecond)
-    this.requests = epochRequests({ clock: store.clock, telemetry }, member)
+    this.requests = epochRequests({ clock: store.clock, telemetry, settings }, member)
     this.repairer = new Repairer(this, find)
     this.#health = new ReplicationHealth(telemetry, this.replicas, this.ticking)
   }

@@ -4,7 +4,8 @@
 //
 // An open bucket may hold plaintext requests that a gateway acknowledged before encryption began.
 // Once its intake has been empty under a key, none is left, and the intake refuses plaintext.
-import { HISTORY_LEVEL, hasLevel } from '../../cluster/decide/features.ts'
+import { allowsHistory } from '../../cluster/decide/features.ts'
+import type { Settings } from '../../config/settings.ts'
 import type { ObjectStore, RecordedClosure } from '../../ports/object-store.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
 import { hasObjects } from '../../tier/bucket/bulk-operations.ts'
@@ -13,6 +14,12 @@ import { INTAKE_PREFIX } from '../../tier/intake/intake-keys.ts'
 import { updateProperty, type TierMember } from './membership.ts'
 
 const CLOSURES_PROPERTY = 'tier.closures'
+
+interface Deps {
+  readonly member: TierMember
+  readonly telemetry: Telemetry
+  readonly settings: Settings
+}
 
 interface Bucket {
   readonly name: string
@@ -33,15 +40,20 @@ export function obeyClosure(member: TierMember, bucket: Bucket): void {
 
 /** Updates the record of a claimed bucket, and closes the bucket again if it was reopened. */
 export async function recordClosure(
-  { member, telemetry }: { readonly member: TierMember; readonly telemetry: Telemetry },
+  { member, telemetry, settings }: Deps,
   bucket: Bucket,
 ): Promise<void> {
   const { name, store } = bucket
   const { encryption } = store.traits
   if (encryption === undefined) return
   const wasClosed = encryption.closure === 'closed'
+  const image = member.image()
+  const isAllowed = allowsHistory(image, settings.broker.finalizesFeatures)
+  const isHeldBack = image.isAlone && !isAllowed
+  // A single broker may have begun the record before it was held back, and must then maintain it.
+  const hasBegun = isHeldBack && image.property(KEYS_PROPERTY) !== undefined
   // An older broker would not maintain the record. It refuses a closed bucket by itself.
-  if (!wasClosed && !member.image().isAlone && !hasLevel(member.image(), HISTORY_LEVEL)) return
+  if (!wasClosed && !isAllowed && !hasBegun) return
   const owner = await readOwner(store)
   if (owner === null) return
   if (wasClosed && owner.closure !== 'closed') {
@@ -49,7 +61,8 @@ export async function recordClosure(
     await raiseClosure(store, 'closed')
   }
   const encrypts = encryption.activeKeyId !== null
-  const mayDrain = encrypts && typeof owner.keyId === 'string' && encryption.recorded() === 'open'
+  const isOpen = typeof owner.keyId === 'string' && encryption.recorded() === 'open'
+  const mayDrain = encrypts && isOpen && !isHeldBack
   const isDrained = mayDrain && !(await hasObjects(store, INTAKE_PREFIX))
   await updateProperty(member, CLOSURES_PROPERTY, (text) => {
     const all = parse(text)
@@ -61,6 +74,8 @@ export async function recordClosure(
     return JSON.stringify({ ...all, [idOf(bucket)]: state })
   })
   await updateProperty(member, KEYS_PROPERTY, (text) => {
+    // `key apply` cannot see the setting, but it refuses a broker without a key.
+    if (isHeldBack) return text && '{}'
     const keys = brokerKeys(text)
     if (member.incarnation in keys) return text
     // If this image lags and drops a newer entry, its broker adds it again at the next poll.

@@ -8,6 +8,7 @@ import { OperatingError } from '../../base/errors.ts'
 import type { ImageDelta } from '../../cluster/image-delta.ts'
 import { presentId } from '../../cluster/successors.ts'
 import { MissingKeyError } from '../../encryption/keyring.ts'
+import type { Settings } from '../../config/settings.ts'
 import type { FailureLog } from '../../flow/failure-log.ts'
 import { lazy } from '../../flow/lazy.ts'
 import { Loop } from '../../flow/loop.ts'
@@ -35,6 +36,7 @@ export interface IntakeDrainsDeps
   readonly crypto: Crypto
   readonly telemetry: Telemetry
   readonly failureLog: FailureLog
+  readonly settings: Settings
   background(name: string, work: Promise<void>): void
 }
 

@@ -289,6 +289,7 @@ export class Tiering {
         stores: this.tier.stores,
         failureLog: this.tier.failureLog,
         member,
+        settings: this.#settings,
         isRestamped: (id) => settingsOf(id).timestampType === 'LogAppendTime',
         isCompacted: (id) => settingsOf(id).isCompacting,
       },
@@ -487,7 +488,8 @@ export class Tiering {
     await this.#claims.checkDistinct(store, name)
     this.#claims.refuseTwin(name)
     await history?.admit()
-    if (store.traits.encryption) await recordClosure(this.#ports, { name, store })
+    if (store.traits.encryption)
+      await recordClosure({ ...this.#ports, settings: this.#settings }, { name, store })
     await noteAhead(this.#ports.member, name, false)
     // The other store's claim may have run meanwhile.
     this.#claims.refuseTwin(name)

@@ -68,7 +68,8 @@ export class BrokerUpstream implements Upstream {
     const image = this.#deps.image()
     const names = image.topicNames().filter((name) => !isHiddenTopic(name))
     const inherited = this.#deps.inherited()
-    return names.flatMap((name) => infoOf(image, name, inherited) ?? [])
+    const settings = this.#deps.settings()
+    return names.flatMap((name) => infoOf(image, name, inherited, settings) ?? [])
   }
 
   async topic(name: string, call?: Call): Promise<TopicInfo | null> {
@@ -87,7 +88,7 @@ export class BrokerUpstream implements Upstream {
 
   #info(name: string): TopicInfo | null {
     const image = this.#deps.image()
-    const info = infoOf(image, name, this.#deps.inherited())
+    const info = infoOf(image, name, this.#deps.inherited(), this.#deps.settings())
     return info === null || image.isAlone ? info : { ...info, placement: placementOf(image, info) }
   }
 
@@ -198,6 +199,7 @@ function infoOf(
   image: ClusterImage,
   name: string,
   inherited: TopicInfo['settings'],
+  { finalizesFeatures }: BrokerSettings,
 ): TopicInfo | null {
   const topic = image.topicByName(name)
   if (topic === undefined) return null
@@ -207,7 +209,7 @@ function infoOf(
     name,
     partitions: topic.partitions.size,
     settings,
-    ...linkInfo(image, topic),
+    ...linkInfo(image, topic, finalizesFeatures),
   }
   if (image.isAlone) return info
   return { ...info, replicas: topic.partitions.get(0)?.replicas.length ?? 1 }

@@ -359,7 +359,12 @@ export const alterConfigs = (
         ? ownershipRecords(current, target.ownerId, { touched, next })
         : []),
       ...(target.scope === 'group' && change.isCopied !== true
-        ? groupOwnershipRecords(current, name, { touched, next })
+        ? groupOwnershipRecords(
+            current,
+            name,
+            { touched, next },
+            policy.cluster().finalizesFeatures,
+          )
         : []),
       ...epochsFor(current, policy, target, next),
     ]

@@ -75,6 +75,16 @@ export const SUPPORTED_FEATURES: readonly FeatureRange[] = /* @__PURE__ */ [
 export const hasLevel = (image: ClusterImage, level: number): boolean =>
   (image.state.features.get(STRATALOG_FEATURE) ?? 0) >= level
 
+/**
+ * Whether a broker may write those formats of HISTORY_LEVEL whose first use finalizes no level. A
+ * single broker may, unless `auto.feature.upgrade.enable=false` holds it back for a rollback.
+ */
+export const allowsHistory = (image: ClusterImage, finalizesFeatures: boolean): boolean =>
+  hasLevel(image, HISTORY_LEVEL) || (image.isAlone && finalizesFeatures)
+
+/** The advice for a single broker that is held back. */
+export const HELD_BACK_ADVICE = 'turn auto.feature.upgrade.enable on'
+
 /** A broker that has never joined a cluster registers no features. It is its own controller. */
 export const hasNeverJoined = (image: ClusterImage): boolean =>
   image.isAlone && image.brokers().every(({ features }) => features.length === 0)
@@ -213,7 +223,7 @@ export function firstUseFault(
     return updateFault(image, feature) ?? (finalizesFeatures ? null : `finalize ${level} first`)
   // Earlier releases let a lone broker use their levels despite the setting.
   const isHeldBack = !finalizesFeatures && feature.level >= HISTORY_LEVEL
-  return isHeldBack ? `turn auto.feature.upgrade.enable on, to allow ${level}` : null
+  return isHeldBack ? `${HELD_BACK_ADVICE}, to allow ${level}` : null
 }
 
 /**

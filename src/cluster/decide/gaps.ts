@@ -8,7 +8,7 @@ import { valueRecord } from '../json-values.ts'
 import { roleOf } from '../links/state.ts'
 import type { MetadataRecord } from '../records.ts'
 import { currentItems, type EpochReference } from './epochs.ts'
-import { HISTORY_LEVEL, hasLevel } from './features.ts'
+import { allowsHistory } from './features.ts'
 
 const GAPS = 'gaps/'
 
@@ -18,8 +18,8 @@ export interface Gap extends EpochReference {
 }
 
 /** Whether every controller of the cluster can record gaps. */
-export const recordsGaps = (image: ClusterImage): boolean =>
-  image.isAlone || hasLevel(image, HISTORY_LEVEL)
+export const recordsGaps = (image: ClusterImage, finalizesFeatures: boolean): boolean =>
+  allowsHistory(image, finalizesFeatures)
 
 /** The offset at which a partition has continued after its last loss or promotion, or 0. */
 export const lastGapEndOf = (image: ClusterImage, topicId: string, index: number): number =>

@@ -5,14 +5,14 @@
 // A topic has one retry id at a time. It is the topic's own id, unless a link or a restore has
 // passed one on. Commit 72061b47 passed none on, so the topics that it has promoted keep their own.
 import { ZERO_UUID } from '../../wire/schema.ts'
-import { HISTORY_LEVEL, hasLevel } from '../decide/features.ts'
+import { allowsHistory } from '../decide/features.ts'
 import type { ClusterImage } from '../image.ts'
 import { rewindsOf } from '../rewinds.ts'
 import { isCopy, roleOf, type Role } from './state.ts'
 
 /** Whether every broker knows retry ids, and copies the keys of HTTP transactions. */
-export const followsRetries = (image: ClusterImage): boolean =>
-  image.isAlone || hasLevel(image, HISTORY_LEVEL)
+export const followsRetries = (image: ClusterImage, finalizesFeatures: boolean): boolean =>
+  allowsHistory(image, finalizesFeatures)
 
 /** The retry id that a topic of this role has from another cluster. Old Kafka topics have no id. */
 export function inheritedRetryId(role: Role | undefined): string | undefined {
@@ -21,8 +21,12 @@ export function inheritedRetryId(role: Role | undefined): string | undefined {
 }
 
 /** The inherited retry id that a topic uses now, or will use once it is writable. */
-export const retryIdOf = (image: ClusterImage, role: Role | undefined): string | undefined =>
-  isCopy(role) && !followsRetries(image) ? undefined : inheritedRetryId(role)
+export const retryIdOf = (
+  image: ClusterImage,
+  role: Role | undefined,
+  finalizesFeatures: boolean,
+): string | undefined =>
+  isCopy(role) && !followsRetries(image, finalizesFeatures) ? undefined : inheritedRetryId(role)
 
 /** The generation of a write that begins now. A mirror takes none before its next one. */
 export function writeGeneration(image: ClusterImage, topic: string): number {
@@ -34,11 +38,12 @@ export function writeGeneration(image: ClusterImage, topic: string): number {
 export function mayBeTruncated(
   image: ClusterImage,
   write: { readonly topic: string; readonly partition: number; readonly generation: number },
+  finalizesFeatures: boolean,
 ): boolean {
   const id = image.topicByName(write.topic)?.id ?? ''
   const role = roleOf(image, id)
   // Commit 72061b47 gave its writes no generation.
-  if (role === undefined || retryIdOf(image, role) === undefined) return false
+  if (role === undefined || retryIdOf(image, role, finalizesFeatures) === undefined) return false
   if (write.generation >= role.generation) return false
   return role.originalId !== id || rewindsOf(image, id, write.partition).length > 0
 }

@@ -35,6 +35,7 @@ export function checkWritable(image: ClusterImage, topicId: string): void {
 export function linkInfo(
   image: ClusterImage,
   { id, partitions }: TopicImage,
+  finalizesFeatures: boolean,
 ): Pick<TopicInfo, 'isLinked' | 'originalId' | 'retryId' | 'formerIds' | 'readOnly' | 'rewinds'> {
   const role = roleOf(image, id)
   if (role === undefined) return {}
@@ -46,7 +47,7 @@ export function linkInfo(
   return {
     isLinked: true,
     originalId: role.originalId,
-    retryId: retryIdOf(image, role),
+    retryId: retryIdOf(image, role, finalizesFeatures),
     ...(former.length > 0 && { formerIds: former }),
     ...(readOnly !== null && { readOnly }),
     ...(rewinds.length > 0 && { rewinds }),
@@ -94,10 +95,11 @@ export function groupOwnershipRecords(
   image: ClusterImage,
   group: string,
   { touched, next }: { readonly touched: readonly string[]; readonly next: ConfigMap },
+  finalizesFeatures: boolean,
 ): MetadataRecord[] {
   const links = [...linksOf(image).values()]
   const isTarget =
-    followsRetries(image) &&
+    followsRetries(image, finalizesFeatures) &&
     links.some(({ state, options }) => FOLLOWING.includes(state) && options.groups.length > 0)
   return touched.flatMap((name) => {
     const isOwn = isTarget && next.has(name)

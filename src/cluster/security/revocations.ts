@@ -45,7 +45,8 @@ export function alterAccess(
   const isReady = hasLevel(image, FEATURE.level)
   const fault = isReady ? null : firstUseFault(image, FEATURE, rules.finalizesFeatures)
   if (fault !== null) {
-    const text = `Not all brokers would enforce this: ${fault}. Until then, deny it with an ACL.`
+    const lead = image.isAlone ? 'Cannot enforce this yet' : 'Not all brokers would enforce this'
+    const text = `${lead}: ${fault}. Until then, deny it with an ACL.`
     throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, text)
   }
   const user = principalName(subject)

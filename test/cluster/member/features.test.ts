@@ -1,5 +1,7 @@
 // Tests when whole brokers finalize `stratalog.version`.
 import { expect, test } from 'vitest'
+import { epochRequests } from '../../../src/broker/partitions/epoch-requests.ts'
+import { lastGapEndOf } from '../../../src/cluster/decide/gaps.ts'
 import { must } from '../../../src/base/assert.ts'
 import {
   hasLevel,
@@ -49,8 +51,23 @@ test.each([true, false])(
       const rules = { decoyKey: 'key', superUsers: [], mechanisms: [] }
       const using = cluster.machine(1).broker.member.controller.alterAccess(change, rules)
       if (isOn) await using
-      else await expect(using).rejects.toThrow('turn auto.feature.upgrade.enable on')
+      else
+        await expect(using).rejects.toThrow(
+          'Cannot enforce this yet: turn auto.feature.upgrade.enable on',
+        )
       expect(hasLevel(imageOf(cluster), HISTORY_LEVEL)).toBe(isOn)
     })
   },
 )
+
+test.each([true, false])('A single broker records an offset gap, if it may: %s', (isOn) => {
+  const values = { 'auto.feature.upgrade.enable': String(isOn) }
+  return SimCluster.run({ brokers: 1, settings: values }, async (cluster) => {
+    const { topicId } = await cluster.client.createTopic('orders')
+    const { member, settings } = cluster.machine(1).broker
+    const ports = { clock: cluster.clock, telemetry: { log: () => undefined }, settings }
+    const epoch = member.image().partition(topicId, 0)?.leaderEpoch ?? -1
+    await epochRequests(ports, member).recordGap({ topicId, index: 0 }, epoch, 7)
+    expect(lastGapEndOf(member.image(), topicId, 0) > 0).toBe(isOn)
+  })
+})

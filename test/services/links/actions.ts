@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { Api, type TopicRef } from '../../broker/requests.ts'
 import { succeeded } from '../../simulator/client.ts'
-import type { SimCluster } from '../../simulator/cluster.ts'
+import type { SimCluster, SimClusterOptions } from '../../simulator/cluster.ts'
 import { Producer } from '../transactions/producer.ts'
 import { brokerOf, topicIn } from './regions.ts'
 
@@ -101,4 +101,10 @@ export async function transact(
   for (const topic of topics) await producer.send(topic, value)
   succeeded({ errorCode: await producer.end(commits) })
   await producer.settled()
+}
+
+/** Single brokers that keep the way back to the previous release. */
+export const HELD_BACK: SimClusterOptions = {
+  brokers: 1,
+  settings: { ...SMALL.settings, 'auto.feature.upgrade.enable': 'false' },
 }

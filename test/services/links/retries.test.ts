@@ -13,7 +13,7 @@ import type { SimCluster } from '../../simulator/cluster.ts'
 import { TOOLS } from '../../simulator/records.ts'
 import { restoreTo } from '../../simulator/restored.ts'
 import { SimTable } from '../tables/broker/support.ts'
-import { COMPACTED, SMALL } from './actions.ts'
+import { COMPACTED, HELD_BACK, SMALL } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, committed, end, link } from './regions.ts'
 import { regions, sever, topicIn, untilStatus } from './regions.ts'
 import { GUARDED, aclOf } from './rules/support.ts'
@@ -339,6 +339,19 @@ test('Below stratalog.version 5 a promotion keeps the ids of older brokers, and 
     const warnings = (await end(west, 'promote')).cutover?.warnings.join()
     expect(warnings).toMatch(/HTTP transactions.*version 5.*orders/)
     expect((await brokerOf(west).upstream.topic('orders'))?.retryId).toBeUndefined()
+  }))
+
+test('Single brokers that are held back keep those ids too, and warn', () =>
+  regions(HELD_BACK, async (east, west) => {
+    const retryId = async (): Promise<string | undefined> =>
+      (await brokerOf(west).upstream.topic('orders'))?.retryId
+    await east.client.createTopic('orders')
+    await transact(east, 'first')
+    await link(west, east)
+    expect(await retryId()).toBeUndefined()
+    const warnings = (await end(west, 'promote')).cutover?.warnings.join()
+    expect(warnings).toMatch(/HTTP transactions.*version 5.*orders/)
+    expect(await retryId()).toBeUndefined()
   }))
 
 test('A restore keeps the keys of a promoted topic', () =>

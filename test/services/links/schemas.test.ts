@@ -11,7 +11,7 @@ import { EAGER, Lake } from '../iceberg/lake.ts'
 import { GROUP, configure as configureGroup } from '../queues/consumer.ts'
 import { batchOf, framed } from '../schemas/payloads/support.ts'
 import { apiOf, avro } from '../schemas/registry/support.ts'
-import { SMALL, configure, produce, producerOf } from './actions.ts'
+import { HELD_BACK, SMALL, configure, produce, producerOf } from './actions.ts'
 import { act, addressesOf, brokerOf, caughtUp, end, link, regions } from './regions.ts'
 import { sever, topicIn } from './regions.ts'
 
@@ -52,10 +52,10 @@ const values = async (...place: Parameters<typeof read>): Promise<string[]> =>
 
 /** Links two clusters, of which the east has a record in `sales`. */
 const sales = (
-  { schemas = false, partitions = 1, configs = {} },
+  { schemas = false, partitions = 1, configs = {}, isHeldBack = false },
   scenario: (east: SimCluster, west: SimCluster) => Promise<void>,
 ): Promise<void> =>
-  regions(SMALL, async (east, west) => {
+  regions(isHeldBack ? HELD_BACK : SMALL, async (east, west) => {
     await east.client.createTopic('sales', { partitions, configs })
     await register(east, 'cents')
     await sell(east)
@@ -212,20 +212,25 @@ test('The records that a failover saves keep their origin', () =>
     expect((await values(west, 'sales.cut-1')).at(-1)).toBe(REFUSED)
   }))
 
-test('A topic that is saved whole keeps the origin of each record', () =>
-  sales({ partitions: 2 }, async (east, west) => {
-    await register(west, 'quantity')
-    await end(west, 'promote')
-    for (const partition of [0, 1]) await sell(west, partition)
-    await reverse(east, west)
-    await end(east, 'failover')
-    await sell(west, 1)
-    const more = { name: 'sales', count: 3, assignments: null }
-    await brokerOf(west).member.controller.createPartitions([more], false)
-    await reverse(west, east)
-    const saved = 'sales.unmirrored-2'
-    expect(await values(west, saved)).toEqual([REFUSED, QUANTITY, QUANTITY, QUANTITY])
-  }))
+test.for([false, true])(
+  'A topic that is saved whole keeps its origins. Held back: %s',
+  (isHeldBack) =>
+    sales({ partitions: 2, isHeldBack }, async (east, west) => {
+      await register(west, 'quantity')
+      await end(west, 'promote')
+      for (const partition of [0, 1]) await sell(west, partition)
+      await reverse(east, west)
+      await end(east, 'failover')
+      await sell(west, 1)
+      const more = { name: 'sales', count: 3, assignments: null }
+      await brokerOf(west).member.controller.createPartitions([more], false)
+      await reverse(west, east)
+      const saved = 'sales.unmirrored-2'
+      // The previous release cannot tell the writers of one saved partition apart.
+      const own = isHeldBack ? REFUSED : QUANTITY
+      expect(await values(west, saved)).toEqual([REFUSED, own, own, own])
+    }),
+)
 
 test("A queue's dead letters keep their origin", () =>
   sales({}, async (_, west) => {

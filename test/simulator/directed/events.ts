@@ -671,6 +671,15 @@ export const EVENT_SCENARIOS: Scenarios = {
     { brokers: 3, settings: { 'auto.feature.upgrade.enable': 'false' } },
   ),
 
+  'A single broker that is held back refuses events, and says why': world(
+    async (it) => {
+      assert.match(outcomeOf(await it.builtIn()('a')), /^503 .*turn auto.feature.upgrade.enable on/)
+      assert.deepEqual(await it.events(), [])
+    },
+    {},
+    { settings: { 'auto.feature.upgrade.enable': 'false' } },
+  ),
+
   'An event that a restore takes back is stored again': world(async (it, cluster) => {
     await expectAll(it, 'stored', 'kept')
     await cluster.sleep(5000)

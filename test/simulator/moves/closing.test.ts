@@ -5,6 +5,7 @@ import { OperatingError } from '../../../src/base/errors.ts'
 import { offset } from '../../../src/base/units.ts'
 import { applyKey } from '../../../src/cli/commands/security/keys/apply.ts'
 import { newestImage } from '../../../src/cli/commands/tier/archives.ts'
+import { ResourceType } from '../../../src/cluster/decide/configs.ts'
 import type { ObjectStore } from '../../../src/ports/object-store.ts'
 import { encodePart, readPart } from '../../../src/tier/audit/ledger.ts'
 import { encryptedStore } from '../../../src/tier/encryption/encrypted-store.ts'
@@ -65,6 +66,43 @@ test.each([1, 3])(
     }),
   120_000,
 )
+
+test.each(['at the start', 'while it runs'])(
+  'A single broker that is held back %s keeps its bucket open',
+  (when) =>
+    withFixture(1, null, async (site) => {
+      const { cluster, crypto } = site
+      const [name, machine] = ['auto.feature.upgrade.enable', cluster.machine(1)]
+      async function set(value: string): Promise<void> {
+        const steps = [{ name, operation: 0, value }]
+        const change = { resourceType: ResourceType.BROKER, resourceName: '', steps }
+        await machine.broker.member.controller.alterConfigs([change], false)
+        await cluster.sleep(70_000)
+      }
+      if (when === 'at the start') machine.settings[name] = 'false'
+      await restartWith(site, [1])
+      if (when === 'while it runs') await set('false')
+      else expect(machine.broker.member.image().property('tier.closures')).toBeUndefined()
+      const store = cluster.bucket.connect()
+      const ports = { clock: cluster.clock, crypto, keyring: keyringOf(1), store }
+      const apply = (): Promise<unknown> => applyKey(ports, { trustPlaintext: true })
+      await expect(apply()).rejects.toThrow(`turn ${name} on`)
+      expect(ownerOf(cluster.bucket).closure).toBeUndefined()
+      await set('true')
+      await apply()
+      expect(ownerOf(cluster.bucket).closure).toBe('closed')
+    }),
+)
+
+test('A single broker that is held back records no key for a closed bucket either', () =>
+  withFixture(1, 1, async (site) => {
+    const machine = site.cluster.machine(1)
+    machine.settings['auto.feature.upgrade.enable'] = 'false'
+    await restartWith(site, [1])
+    // The keys count for all stores, and another one may be open.
+    expect(machine.broker.member.image().property('tier.keys')).toBe('{}')
+    await site.checkReads()
+  }))
 
 test(
   'Converted packs are archived and collected',

@@ -12,7 +12,7 @@ import { FormatError, KafkaError, OperatingError } from '../../../base/errors.ts
 import type { Shared } from '../../../broker/assembly/declaration.ts'
 import { hasCode, unknownTopic } from '../../../broker/cluster-log/partition-lookup.ts'
 import { rejectInternal } from '../../../broker/upstream/broker-upstream.ts'
-import { HISTORY_LEVEL, hasLevel } from '../../../cluster/decide/features.ts'
+import { HELD_BACK_ADVICE, HISTORY_LEVEL, allowsHistory } from '../../../cluster/decide/features.ts'
 import type { TopicImage } from '../../../cluster/image.ts'
 import { writeGeneration } from '../../../cluster/links/retries.ts'
 import { LogLimiter } from '../../../flow/log-limiter.ts'
@@ -37,7 +37,6 @@ const OFFLINE_MS = 1_000
 const OFFLINE = [ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_LEADER_OR_FOLLOWER] as const
 /** Maximum number of topics whose layouts are cached. */
 const TOPICS_MAX = 10_000
-const NEEDS_LEVEL = `Endpoints need stratalog.version ${HISTORY_LEVEL}: upgrade all brokers.`
 
 /** The part of an offer that all partitions share. */
 type Terms = Pick<Offer, 'topicId' | 'partitions' | 'isFromIntake'>
@@ -73,7 +72,7 @@ export class EventService implements Events {
   async store(to: EventTarget, batch: Uint8Array): Promise<readonly EventPlace[]> {
     const { member, log, tiering } = this.#broker
     rejectInternal(to.topic)
-    if (!this.#isOffered) throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, NEEDS_LEVEL)
+    if (!this.#isOffered) throw new KafkaError(ErrorCode.UNSUPPORTED_VERSION, this.#needsLevel)
     const events = this.#eventsOf(batch)
     const find = (): TopicImage | undefined => {
       const topic = member.image().topicByName(to.topic)
@@ -98,7 +97,7 @@ export class EventService implements Events {
     if (!this.#isOffered) {
       const { clock, telemetry } = this.#broker.ports
       if (this.#warnings.admits(clock.monotonicMs()))
-        telemetry.log('warn', MAY_REPEAT, { topicId, why: NEEDS_LEVEL })
+        telemetry.log('warn', MAY_REPEAT, { topicId, why: this.#needsLevel })
       return append()
     }
     const [place] = await this.#store(topicId, this.#eventsOf(batch), true)
@@ -106,10 +105,15 @@ export class EventService implements Events {
     return { ...rest, baseOffset: offset, endOffset: offset + 1 }
   }
 
-  /** Whether every leader filters events. */
+  /** Whether every leader filters events, also after a rollback. */
   get #isOffered(): boolean {
-    const image = this.#broker.member.image()
-    return image.isAlone || hasLevel(image, HISTORY_LEVEL)
+    const { member, settings } = this.#broker
+    return allowsHistory(member.image(), settings.broker.finalizesFeatures)
+  }
+
+  get #needsLevel(): string {
+    const advice = this.#broker.member.image().isAlone ? HELD_BACK_ADVICE : 'upgrade all brokers'
+    return `Endpoints need stratalog.version ${HISTORY_LEVEL}: ${advice}.`
   }
 
   #eventsOf(batch: Uint8Array): Event[] {

@@ -6,7 +6,12 @@ import { ErrorCode, errorName } from '../../../base/error-codes.ts'
 import { KafkaError } from '../../../base/errors.ts'
 import { orKafkaError } from '../../../broker/admin/request-error.ts'
 import type { FeatureGates } from '../../../broker/metadata/feature-gates.ts'
-import { hasLevel, HISTORY_LEVEL, STREAMS_FEATURE } from '../../../cluster/decide/features.ts'
+import {
+  allowsHistory,
+  HELD_BACK_ADVICE,
+  HISTORY_LEVEL,
+  STREAMS_FEATURE,
+} from '../../../cluster/decide/features.ts'
 import type { NewTopic } from '../../../cluster/decide/topics.ts'
 import type { Outcome } from '../../../cluster/decision.ts'
 import type { ClusterImage } from '../../../cluster/image.ts'
@@ -31,6 +36,7 @@ export interface Caller {
   readonly clock: Clock
   readonly groups: GroupCoordinator
   readonly gates: FeatureGates
+  readonly settings: Settings
   readonly image: () => ClusterImage
   readonly background: (name: string, work: Promise<unknown>) => void
   /** Creates topics with the caller's rights, and audits them. */
@@ -45,8 +51,8 @@ export const streamsGroups = (settings: Settings): GroupType => ({
 /** The latest creation of each group's missing topics. An entry ends with the group's list. */
 const creations = new WeakMap<readonly TopicInfo[], { retryAtMs: number; failure: string }>()
 
-const knowsStaticMembers = (image: ClusterImage): boolean =>
-  image.isAlone || hasLevel(image, HISTORY_LEVEL)
+const knowsStaticMembers = ({ image, settings }: Caller): boolean =>
+  allowsHistory(image(), settings.broker.finalizesFeatures)
 
 /** Handles a heartbeat of a caller that may read the group. */
 export async function heartbeat(caller: Caller, request: Heartbeat): Promise<Reply | Refusal> {
@@ -55,8 +61,9 @@ export async function heartbeat(caller: Caller, request: Heartbeat): Promise<Rep
   if (refused !== null) return refused
   const mode = memberEpoch === JOIN_EPOCH ? 'join' : 'write'
   // An older coordinator would end the application when the group moves to it.
-  if (mode === 'join' && request.instanceId !== null && !knowsStaticMembers(caller.image())) {
-    const text = `Static membership needs feature level ${HISTORY_LEVEL}: finish the upgrade.`
+  if (mode === 'join' && request.instanceId !== null && !knowsStaticMembers(caller)) {
+    const advice = caller.image().isAlone ? HELD_BACK_ADVICE : 'finish the upgrade'
+    const text = `Static membership needs feature level ${HISTORY_LEVEL}: ${advice}.`
     return refusal(ErrorCode.INVALID_REQUEST, text)
   }
   const opened = mode === 'join' && (await orKafkaError(caller.gates.open(STREAMS_FEATURE)))

@@ -143,7 +143,7 @@ export class Origin {
       // This right already reveals the names of all topics and groups.
       ...(access.allows(Operation.DESCRIBE, ResourceType.CLUSTER) && { hidden }),
       activeGroups: [...active.values()].flatMap((groups) => groups ?? []).filter(shows),
-      receipts: receiptEnds(member.image(), captured),
+      receipts: receiptEnds(this.#deps, captured),
       rights: rightsOf(this.#deps, access),
     }
   }

@@ -8,7 +8,6 @@ import { partitionKey } from '../../../base/partition-key.ts'
 import { KiB, MiB } from '../../../base/units.ts'
 import type { Target } from '../../../broker/cluster-log/partition-lookup.ts'
 import type { Capture } from '../../restore/broker/moments/capture.ts'
-import type { ClusterImage } from '../../../cluster/image.ts'
 import { followsRetries } from '../../../cluster/links/retries.ts'
 import { HTTP_TRANSACTIONS_TOPIC } from '../../../cluster/topic-name.ts'
 import { markerOf } from '../../../log/state/marker.ts'
@@ -59,14 +58,16 @@ export interface ReceiptTasks {
 }
 
 /** Returns `Moment.receipts`. */
-export function receiptEnds(image: ClusterImage, { reports }: Capture): Moment['receipts'] {
+export function receiptEnds(deps: LinkDeps, { reports }: Capture): Moment['receipts'] {
+  const image = deps.member.image()
   const topic = image.topicByName(HTTP_TRANSACTIONS_TOPIC)
   if (topic === undefined) return { topicId: '', ends: [] }
   const ends = Array.from({ length: topic.partitions.size }, (_, index) => {
     const report = reports.get(partitionKey(topic.id, index))
     return report && report.epoch === topic.partitions.get(index)?.leaderEpoch ? report.end : -1
   })
-  return followsRetries(image) && !ends.includes(-1) ? { topicId: topic.id, ends } : undefined
+  const follows = followsRetries(image, deps.settings.broker.finalizesFeatures)
+  return follows && !ends.includes(-1) ? { topicId: topic.id, ends } : undefined
 }
 
 const mayRead = (access: Rights, topic: string): boolean =>
@@ -130,7 +131,7 @@ async function readPage(deps: LinkDeps, request: ReceiptsRequest): Promise<Page>
   const take = (batch: Uint8Array): void => {
     bytes += batch.length
     for (const { key, value } of readBatch(batch, 0, source)) {
-      const receipt = key && value && receiptOf(deps.member.image(), utf8.decode(value))
+      const receipt = key && value && receiptOf(deps, utf8.decode(value))
       if (key && receipt) receipts.push({ ...receipt, key: utf8.decode(key) })
     }
   }

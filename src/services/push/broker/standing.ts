@@ -40,7 +40,8 @@ export function routeOf(
 ): Pick<Plan, 'receiver' | 'options' | 'retryId'> {
   const id = image.topicByName(topic)?.id ?? ''
   const receiver = { url, secrets, headers, isBatched: options.batch > 1 }
-  return { receiver, options, retryId: retryIdOf(image, roleOf(image, id)) ?? id }
+  // The first push has finalized level 5, so the broker is not held back.
+  return { receiver, options, retryId: retryIdOf(image, roleOf(image, id), true) ?? id }
 }
 
 /** Returns why the author's login has ended, or null. */

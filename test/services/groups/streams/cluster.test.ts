@@ -383,6 +383,19 @@ describe('A static member of a streams group', () => {
       3,
     ),
   )
+
+  test(
+    'is refused by a single broker that is held back, which takes other members',
+    scenario(
+      async (app) => {
+        const { errorMessage } = await app.beat(instance('A'))
+        expect(errorMessage).toContain('turn auto.feature.upgrade.enable on')
+        succeeded(await app.beat(reader('B')))
+      },
+      { 'auto.feature.upgrade.enable': 'false' },
+      1,
+    ),
+  )
 })
 
 describe('A streams group', () => {

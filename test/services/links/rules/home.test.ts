@@ -1,9 +1,10 @@
 // The way home after a backup, after a deleted link, and with changes on the way.
 import { expect, test } from 'vitest'
 import { ResourceType } from '../../../../src/cluster/decide/configs.ts'
+import { ownGroupSettings } from '../../../../src/cluster/links/state.ts'
 import { scopedConfigs } from '../../../../src/cluster/scopes.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
-import { SMALL, configure, produce, settingOf } from '../actions.ts'
+import { HELD_BACK, SMALL, configure, produce, settingOf } from '../actions.ts'
 import { accept, act, addressesOf, brokerOf, caughtUp, committed, end, link } from '../regions.ts'
 import { regions, request, reverse, stopped } from '../regions.ts'
 import { GUARDED, aclsOf, backUp, goHome, grant, imageOf, revoke } from './support.ts'
@@ -95,6 +96,14 @@ test.for([true, false])("A group's own value stays although the source has had i
     ).toEqual(['5', '3'])
   }),
 )
+
+test("A single broker that is held back does not mark a group's own settings", () =>
+  regions(HELD_BACK, async (east, west) => {
+    await link(west, east)
+    await limit(west, 'senders', '3')
+    expect(scopedConfigs(imageOf(west), 'group', 'senders').get(LIMIT)).toBe('3')
+    expect(ownGroupSettings(imageOf(west), 'senders').has(LIMIT)).toBe(false)
+  }))
 
 test('The last reversal warns of a mirror that keeps less than its source', () =>
   regions(SMALL, async (east, west) => {

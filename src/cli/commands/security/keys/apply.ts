@@ -7,7 +7,12 @@ import { Command } from 'commander'
 import { isoTime } from '../../../../base/calendar.ts'
 import { OperatingError, UsageError, isDamage } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
-import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
+import {
+  HELD_BACK_ADVICE,
+  HISTORY_LEVEL,
+  allowsHistory,
+  hasLevel,
+} from '../../../../cluster/decide/features.ts'
 import { ENCRYPTED_ONLY } from '../../../../encryption/key-list.ts'
 import { sleep } from '../../../../flow/backoff.ts'
 import { Semaphore } from '../../../../flow/semaphore.ts'
@@ -148,7 +153,8 @@ async function checkBrokers(ports: ArchivePorts, activeId: string): Promise<void
     throw refusal(`its brokers ${used}; restart all brokers and gateways with key ${activeId}`)
   }
   const image = await newestImage(ports)
-  if (image === null || !(closure || image.isAlone || hasLevel(image, HISTORY_LEVEL))) {
+  // A snapshot lacks a broker's own settings. A single broker that is held back records no key.
+  if (image === null || !(closure || allowsHistory(image, true))) {
     throw refusal(
       `it has no snapshot of brokers at level ${HISTORY_LEVEL} of stratalog.version; upgrade all ` +
         'gateways and brokers, and wait for tier.snapshot.interval.ms',
@@ -157,10 +163,12 @@ async function checkBrokers(ports: ArchivePorts, activeId: string): Promise<void
   const keys = brokerKeys(image.property(KEYS_PROPERTY))
   const others = image.brokers().filter(({ incarnation }) => keys[incarnation] !== activeId)
   if (others.length === 0) return
+  const hint =
+    image.isAlone && !hasLevel(image, HISTORY_LEVEL) ? `${HELD_BACK_ADVICE} if it is off, ` : ''
   throw refusal(
     `its snapshot does not show key ${activeId} as active on broker ` +
       `${others.map(({ id }) => id).join(', ')}; upgrade all gateways and brokers, start them ` +
-      'with that key, and wait for intake.check.interval.ms',
+      `with that key, ${hint}and wait for intake.check.interval.ms`,
   )
 }
 

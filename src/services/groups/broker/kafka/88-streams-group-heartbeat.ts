@@ -26,12 +26,12 @@ export const streamsGroupHeartbeatApi: Api = defineApi({
   response: streamsGroupHeartbeatResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler(deps) {
-    const { clock, groups, gates, image, background } = deps
+    const { clock, groups, gates, settings, image, background } = deps
     return async (request, { access, clientId, peer }) => {
       const { heartbeat } = await code()
       const createTopics: Caller['createTopics'] = (topics) =>
         adminFor(deps, access).topics.create(topics)
-      const caller = { access, clock, groups, gates, image, background, createTopics }
+      const caller = { access, clock, groups, gates, settings, image, background, createTopics }
       const response = await heartbeat(caller, { ...request, clientId, clientHost: hostOf(peer) })
       return { ...response, taskOffsetIntervalMs: TASK_OFFSET_INTERVAL_MS }
     }

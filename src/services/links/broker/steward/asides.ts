@@ -3,7 +3,7 @@
 //
 // An attempt that fails leaves a part of them there, so the next one makes that topic anew. It can
 // do so only while the original is as it was.
-import { HISTORY_LEVEL, hasLevel } from '../../../../cluster/decide/features.ts'
+import { allowsHistory } from '../../../../cluster/decide/features.ts'
 import { QUEUE_TOPIC } from '../../../../cluster/decide/internal-topics.ts'
 import { isLockedTopic } from '../../../../cluster/decide/keeping.ts'
 import type { ClusterImage } from '../../../../cluster/image.ts'
@@ -173,7 +173,7 @@ export async function saveTails(
     return { condition, requests, eras: erasOf(role, image.clusterId) }
   })
   // An older broker cannot save a part of a partition.
-  const splits = image.isAlone || hasLevel(image, HISTORY_LEVEL)
+  const splits = allowsHistory(image, deps.settings.broker.finalizesFeatures)
   const { mixed = [], plain = [] } = Object.groupBy(savings, ({ eras, requests }) =>
     splits && eras.length > 1 && requests.every(isWhole) ? 'mixed' : 'plain',
   )

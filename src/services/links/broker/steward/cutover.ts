@@ -200,7 +200,7 @@ export async function planCutover(
     ...about(
       'This cluster is below stratalog.version 5, so a request over HTTP that is repeated here ' +
         'may be appended again, or pass its fence, in',
-      link.source.kind === 'kafka' || followsRetries(image)
+      link.source.kind === 'kafka' || followsRetries(image, deps.settings.broker.finalizesFeatures)
         ? []
         : mirrors.map(({ topic }) => topic.name),
     ),
@@ -447,7 +447,8 @@ export async function release(deps: StewardDeps, tracker: Tracker, link: Link): 
   const atMs = deps.ports.clock.wallMs()
   const topics = frozen.map(({ topic: { name, id }, role: before }) => {
     const parting = before.parting && { ...before.parting, atMs }
-    const own = { ...before, retryId: retryIdOf(deps.member.image(), before) }
+    const retryId = retryIdOf(deps.member.image(), before, deps.settings.broker.finalizesFeatures)
+    const own = { ...before, retryId }
     return {
       name,
       id,

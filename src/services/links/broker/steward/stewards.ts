@@ -130,6 +130,7 @@ export class Stewards {
       ({ state, source, options }) =>
         options.acls && !hasEnded(state) && source.clusterId === clusterId,
     )
+    // The answer stores nothing and keeps revoked ACLs away, so a single broker always gives it.
     const isKnown = image.isAlone || hasLevel(image, HISTORY_LEVEL)
     return isKnown && links.length > 0 ? this.#atSteward(this.#echoes, links) : []
   }
