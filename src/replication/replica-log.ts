@@ -7,6 +7,7 @@ import { leaderEpoch, offset, type Offset } from '../base/units.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
 import { openBeforeGap, seedAt } from '../log/partition/transactions.ts'
+import { isStub } from '../log/recovery/lost-segment.ts'
 import { intactEnd } from '../log/repair/salvage.ts'
 import { BATCH_BYTES_MAX, batchFaultName, checkBatch } from '../log/segment/batch-check.ts'
 import type { Continuity } from '../log/segment/batch-check.ts'
@@ -49,6 +50,12 @@ export interface ReplicaLogOwner {
   trimmed(): void
 }
 
+/** The offsets `[senderStart, end)`, which both this log and the sender of its stream have. */
+interface Shared {
+  readonly senderStart: number
+  readonly end: number
+}
+
 /** The local log of a replica. */
 export class ReplicaLog implements CoreLog {
   isIncomplete: boolean
@@ -56,6 +63,8 @@ export class ReplicaLog implements CoreLog {
   reportedHighWatermark = 0
   /** The leader's last `begin`, if the log may start from the archive. */
   begin: Begin | null = null
+  /** The local start offset in the last `begin`. Its sender cannot supply earlier records. */
+  senderStart = 0
   #seeding: AbortController | null = null
   readonly #host: ReplicaHost
   readonly #view: PartitionView
@@ -312,8 +321,9 @@ export class ReplicaLog implements CoreLog {
       metrics.losses.value++
       telemetry.log('warn', 'a replica discards acknowledged records', fields)
     }
+    const { senderStart } = this
     this.#rewrite(async () => {
-      const end = await this.#beforeDamage(wanted)
+      const end = await this.#beforeDamage({ end: wanted, senderStart })
       if (isLoss || end < wanted) await this.#markIncomplete()
       // A trim in flight may have passed the target. That needs an accepted loss.
       if (end < this.#log.localStart)
@@ -323,17 +333,20 @@ export class ReplicaLog implements CoreLog {
   }
 
   /**
-   * A truncation reads its segment up to `end`, so it waits for a repair. If that repair waits for
-   * records that the truncation removes, the log is truncated at the first damaged batch instead.
+   * A truncation reads its segment up to `end`, so it waits for a repair. That repair may never end
+   * if it lacks records that the sender does not share. The log is then truncated at the first
+   * damaged batch instead. A stub never waits, because it has no batch after that one to lose.
    */
-  async #beforeDamage(end: number): Promise<number> {
+  async #beforeDamage({ end, senderStart }: Shared): Promise<number> {
     const log = this.#log
     const segment = log.segments.findLast(({ base }) => base <= end)
     const damage = this.#host.store.damage
       .list(log.identity)
       .find(({ path }) => path === segment?.path)
-    if (segment === undefined || damage?.state !== 'unrepairable' || damage.from < end) return end
-    return Math.min(end, await intactEnd(log, segment))
+    if (segment === undefined || damage === undefined) return end
+    const isShared = damage.from >= senderStart && damage.from < end
+    const mayWait = damage.state !== 'unrepairable' || isShared
+    return mayWait && !isStub(segment) ? end : Math.min(end, await intactEnd(log, segment))
   }
 
   async #markIncomplete(): Promise<void> {

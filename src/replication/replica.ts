@@ -66,6 +66,8 @@ export class Replica implements ConnectedEndpoint, LogListener {
   #isSampling = false
   #isFailing = false
   #isUnready = false
+  /** The epoch in which `startOver` has found the core busy. It applies if that work fails. */
+  #startsOverIn: number | null = null
   /** The log end at which a received batch was last refused. */
   #refusedAt = -1
   #isTicking = false
@@ -195,6 +197,7 @@ export class Replica implements ConnectedEndpoint, LogListener {
     if (message.kind === 'begin' && message.epoch === this.placement.epoch) {
       const maySeed = from === this.placement.leader && isSeeded(this.log.settings)
       this.#replicaLog.begin = maySeed ? message : null
+      this.#replicaLog.senderStart = message.localStart
     }
     if (message.kind === 'ack' || message.kind === 'promised')
       this.#setDamaged(from, message.isDamaged === true)
@@ -340,6 +343,8 @@ export class Replica implements ConnectedEndpoint, LogListener {
   /** Empties the log of a follower, which then copies the leader's as an incomplete replica. */
   startOver(): void {
     if (this.isClosed) return
+    // A truncation that waits for a repair keeps the core busy nearly all the time.
+    if (this.core.state.isBusy) this.#startsOverIn = this.placement.epoch
     events.discard(this.core, -1)
     this.#update()
   }
@@ -420,7 +425,10 @@ export class Replica implements ConnectedEndpoint, LogListener {
   #resume(hasSucceeded: boolean): void {
     if (this.isClosed) return
     this.#isFailing = !hasSucceeded
+    const startsOver = !hasSucceeded && this.#startsOverIn === this.placement.epoch
+    this.#startsOverIn = null
     events.resume(this.core, hasSucceeded)
+    if (startsOver) events.discard(this.core, -1)
     this.#update()
   }
 

@@ -7,6 +7,7 @@ const links = (file: string): ReturnType<typeof testedIn> =>
   testedIn(`services/links/rules/${file}`)
 const prefix = testedIn('log/archived-prefix')
 const repaired = testedIn('replication/repaired-producers')
+const truncation = testedIn('replication/damaged-truncation')
 const ADOPTION = 'broker/history/adoption'
 const RESTORE = 'services/restore/broker'
 const STEWARD = 'services/links/broker/steward'
@@ -222,6 +223,24 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'A stop %i ms into a repair',
     'broker/partitions/replication',
     'tier?.isClosed === true',
+  ),
+  'truncation-reads-past-its-end': truncation(
+    'truncates just before',
+    'log/cache/segment-bytes',
+    'memory.subarray(0, cached - from)',
+    'memory',
+  ),
+  'truncation-waits-for-deleted-records': truncation(
+    'truncates although the others',
+    'replication/replica-log',
+    'damage.from >= senderStart',
+    'true',
+  ),
+  'truncation-drops-repairable-records': truncation(
+    'keeps its shared records',
+    'replication/replica-log',
+    'damage.from < end',
+    'false',
   ),
   'taken-name-takes-rename': testedIn('services/iceberg/identity')(
     'A rename passes over',

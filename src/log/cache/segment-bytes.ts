@@ -351,7 +351,9 @@ export class SegmentBytes implements ChunkOwner {
     const from = alignDown(at, DIRECT_ALIGNMENT)
     const size = alignDown(cached - from + DIRECT_ALIGNMENT - 1, DIRECT_ALIGNMENT)
     const memory = pageAlignedPiece(size)
-    const bytesRead = await this.read(from, memory)
+    // Damage after the wanted bytes must not fail the copy. A truncation is about to remove it.
+    const wanted = this.#appendOnly ? memory.subarray(0, cached - from) : memory
+    const bytesRead = await this.read(from, wanted)
     if (bytesRead < cached - from)
       throw new OperatingError('corrupt', `Cannot read ${this.path}: it is shorter than it was`)
     into.set(memory.subarray(at - from, cached - from))

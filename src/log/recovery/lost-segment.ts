@@ -21,6 +21,9 @@ export interface LostRange {
   readonly maxTimestamp: number
 }
 
+/** Whether `lostSegment` has created a segment. */
+export const isStub = ({ sealed }: Segment): boolean => sealed?.footer.trailerLength === 0
+
 /** Returns a sealed segment whose sections all throw `corrupt`. */
 export function lostSegment(host: LogHost, identity: PartitionIdentity, range: LostRange): Segment {
   const { base, end, dataLength, maxTimestamp } = range

@@ -130,6 +130,8 @@ async function walk(
     at += length
     if (window.length > 0) window = window.subarray(length)
   }
+  // A stub has fewer batches than offsets. To stop here would drop the others without a word.
+  if (next < range.end) throw damageError(bytes, at)
 }
 
 const damageError = ({ path }: SegmentBytes, position: number): OperatingError =>
