@@ -177,9 +177,9 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   ),
   'full-disk-keeps-memory-mode': testedIn('log/disk-full')(
     'a log that leaves memory mode',
-    'log/partition/partition-log',
-    'this.host.retry(() => this.persist(), this)',
-    'this.persist()',
+    'log/partition/journal-join',
+    'log.host.retry(() => log.persist(), log)',
+    'log.persist()',
   ),
   'twin-fails-saved-log-start': testedIn('log/disk-full')(
     'a log start whose',
@@ -237,8 +237,8 @@ export const ARCHIVE_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   ),
   'join-spins-on-truncation': testedIn('log/disk-full')(
     'a log that leaves memory mode waits',
-    'log/partition/partition-log',
-    'if (this.isTruncating) await sleep',
+    'log/partition/journal-join',
+    'if (log.isTruncating) await sleep',
     'if (false) await sleep',
   ),
   'restore-without-hold': testedIn('services/restore/restore')(

@@ -13,8 +13,6 @@ import { OperatingError, asError, isClosed, isDamage } from '../../base/errors.t
 import { leaderEpoch, offset } from '../../base/units.ts'
 import type { LeaderEpoch, Offset } from '../../base/units.ts'
 import { uuidBytes } from '../../base/bytes.ts'
-import { sleep } from '../../flow/backoff.ts'
-import { RETRY_MS } from '../../flow/retry-policies.ts'
 import * as header from '../../record/header.ts'
 import { PurgeOffset, type StoredPurgeOffset } from '../compaction/purge-offset.ts'
 import type { Journal, JournalOwner } from '../journal/journal.ts'
@@ -24,6 +22,7 @@ import type { DirtyLog, LogHost, LogSettings, PartitionIdentity } from '../store
 import type { DamageFinder } from '../store/damage.ts'
 import { CommitRoute } from './commit-route.ts'
 import { HeldPosition } from './held-position.ts'
+import { JournalJoin, type UnsyncedRun } from './journal-join.ts'
 import { SegmentCommit, type Commit, type Round } from './segment-commit.ts'
 import { Leftovers } from './leftovers.ts'
 import { LogFront } from './log-front.ts'
@@ -84,7 +83,7 @@ export class PartitionLog implements JournalOwner, DirtyLog {
   /** Parts of segment files that may be written once the journal holds the log up to `end`. */
   #awaitingJournal: { readonly bytes: SegmentBytes; readonly to: number; readonly end: Offset }[] =
     []
-  #pendingSettings: LogSettings | null = null
+  #journalJoin: JournalJoin | null = null
   /** Resolves when all queued segment replacements and deletions have finished. */
   #changing: Promise<void> = Promise.resolve()
   /** The running compaction job, if any. It is aborted before the files are closed. */
@@ -251,54 +250,26 @@ export class PartitionLog implements JournalOwner, DirtyLog {
     if (settings.ackAfter === 'memory') this.returnToJournal()
     const joins = this.#settings.ackAfter === 'memory' && settings.ackAfter !== 'memory'
     if (!joins) {
-      this.#pendingSettings = null
+      this.#journalJoin?.cancel()
       this.#settings = settings
       return
     }
-    const joining = this.#pendingSettings !== null
     this.#settings = { ...settings, ackAfter: 'memory' }
-    this.#pendingSettings = settings
-    if (!joining) this.host.background('join the journal', this.#joinJournal())
+    this.#journalJoin ??= new JournalJoin(this, {
+      changing: () => this.#changing,
+      join: (joined, run) => this.#joinJournal(joined, run),
+    })
+    this.#journalJoin.request(settings)
   }
 
-  /**
-   * Switches from `memory` mode to the journal. Syncs the segment first, then journals any
-   * concurrent appends from the write cache.
-   */
-  async #joinJournal(): Promise<void> {
-    while (this.#pendingSettings !== null && !this.#closed) {
-      if (this.isTruncating) await this.#changing
-      // A truncation also waits outside the lock, for a compaction or for space.
-      if (this.isTruncating) await sleep(this.host.clock, RETRY_MS.start)
-      await this.host.retry(() => this.persist(), this)
-      const { bytes } = this.active
-      const from = bytes.synced
-      const othersSealed = this.segments.every(
-        (segment) => segment === this.active || segment.sealed !== null,
-      )
-      if (
-        this.#pendingSettings === null ||
-        this.#closed ||
-        this.isTruncating ||
-        !othersSealed ||
-        bytes.cachedFrom > from
-      )
-        continue
-      this.#stagedTo = from
-      this.#runDigest = 0
-      const prefix = new Uint8Array(header.CRC_EXCLUDED_BYTES)
-      let more = this.host.cursor.seek(bytes, from)
-      if (more) this.#runBase = this.host.cursor.baseOffset
-      while (more) {
-        bytes.copy(this.host.cursor.position, prefix)
-        this.#runDigest = crc32cRange(prefix, 0, header.CRC_EXCLUDED_BYTES, this.#runDigest)
-        more = this.host.cursor.next()
-      }
-      this.#settings = this.#pendingSettings
-      this.#pendingSettings = null
-      bytes.restrict(bytes.length)
-      this.host.markDirty(this)
-    }
+  #joinJournal(settings: LogSettings, { position, base, digest }: UnsyncedRun): void {
+    const { bytes } = this.active
+    this.#stagedTo = position
+    this.#runBase = base ?? this.#runBase
+    this.#runDigest = digest
+    this.#settings = settings
+    bytes.restrict(bytes.length)
+    this.host.markDirty(this)
   }
 
   /**
