@@ -242,6 +242,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'damage.from < end',
     'false',
   ),
+  'recovery-seals-without-archived-producers': repaired(
+    'The archived producers outlive',
+    'log/recovery/open-partition',
+    'if (this.#lacksArchivedProducers(segment))',
+    'if (false)',
+  ),
   'taken-name-takes-rename': testedIn('services/iceberg/identity')(
     'A rename passes over',
     'services/iceberg/core/rows/identity',

@@ -212,6 +212,30 @@ test(
   }),
 )
 
+test.each([
+  ['file', true],
+  ['footer', true],
+  ['file', false],
+  ['footer', false],
+])(
+  'The archived producers outlive the %s of the first segment. With later records: %s',
+  (part, hasLater) =>
+    scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const send = await archive(it, 1)
+      if (hasLater) await it.produce('next')
+      const path = pathOf(it, 1, 0)
+      machine.kill()
+      if (part === 'file') machine.files.remove(path)
+      else machine.files.flip(path, machine.files.read(path).length - 20)
+      // The first start ends before its repair.
+      await machine.start()
+      machine.kill()
+      await machine.start()
+      expect([await send(8), await send(9)]).toEqual([0, 1])
+    })(),
+)
+
 test(
   'A repair that fails warns that the log goes on without its producers',
   scenario({ ...LONE, ...TIERED }, async (it, cluster) => {

@@ -35,7 +35,7 @@ import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
 import { SPARE_FILE_NAME } from '../recycling/spare-segment.ts'
 import type { DeferredSyncs } from './deferred-syncs.ts'
 import { isOrphanedDoubt } from './doubt-file.ts'
-import { lostSegment } from './lost-segment.ts'
+import { lostSegment, type LostRange } from './lost-segment.ts'
 import type { Hole } from './segment-opener.ts'
 import { SegmentOpener } from './segment-opener.ts'
 
@@ -250,6 +250,17 @@ export class PartitionOpening {
     const reason = `Offsets ${this.#end} to ${to} are damaged or missing`
     const next = this.#pending.includes(to) ? await this.#opener.footerOf(to) : null
     const maxTimestamp = next?.recordCount ? next.maxTimestamp : this.#host.clock.wallMs()
+    await this.#addStub(partial, { base, end: to, maxTimestamp }, reason)
+    await this.#openPending()
+    return true
+  }
+
+  /** Ends the segments with a stub. It replaces `partial`, the last of them, and keeps its file. */
+  async #addStub(
+    partial: Segment | null,
+    range: Omit<LostRange, 'dataLength'>,
+    reason: string,
+  ): Promise<void> {
     if (partial !== null) {
       // Replayed batches may be the only intact copy. An append-only file would lose its rest.
       if (!this.#defersWrites) await partial.bytes.sync()
@@ -257,19 +268,12 @@ export class PartitionOpening {
     }
     const dataLength = partial?.readableFromFile ?? 0
     await partial?.close()
-    const segment = lostSegment(this.#host, this.identity, {
-      base,
-      end: to,
-      dataLength,
-      maxTimestamp,
-    })
-    segment.doubtFrom = await this.#opener.loseTransactions(base, partial)
+    const segment = lostSegment(this.#host, this.identity, { ...range, dataLength })
+    segment.doubtFrom = await this.#opener.loseTransactions(range.base, partial)
     this.#opener.addStub(segment, reason)
     this.#segments.push(segment)
     this.#hasExcess = false
     this.#hole = null
-    await this.#openPending()
-    return true
   }
 
   /** Bridges the gaps that keep a frame from continuing the log. Earlier frames came first. */
@@ -442,9 +446,10 @@ export class PartitionOpening {
       throw this.#corruptionError(segmentPath(this.identity, base), this.#end, frame.baseOffset)
     }
     if (previous !== undefined) await this.#finishSegment(previous)
+    const finished = this.#segments.at(-1)
     await this.#openPending()
     const opened = this.#segments.at(-1)
-    if (opened !== undefined && opened !== previous) return opened
+    if (opened !== undefined && opened !== finished) return opened
     const created = Segment.create(this.#host, this.identity, base)
     if (base === this.#unopened) await moveAside(this.#host, [created.path, tailPath(created.path)])
     this.#segments.push(created)
@@ -456,11 +461,41 @@ export class PartitionOpening {
   async #finishSegment(segment: Segment): Promise<void> {
     if (segment.sealed !== null) return
     this.#dismissHole()
+    if (this.#lacksArchivedProducers(segment)) {
+      const { base, end, maxTimestamp } = segment
+      const reason = 'The trailer with the producers of archived batches is missing'
+      return this.#addStub(segment, { base, end, maxTimestamp }, reason)
+    }
     // Below the purge offset, an unsealed file could be an old copy. It must not vouch for itself.
     const stored = this.#purgeOffset
     const isUnpurged = stored === 'missing' || (stored !== 'damaged' && stored <= segment.base)
     if (!segment.finished) segment.finish(this.#state, isUnpurged ? segment.base : undefined)
     await segment.seal()
+  }
+
+  /**
+   * Whether an unsealed segment follows an eviction. Its lost trailer had the producers of archived
+   * batches, which only a repair can fetch. The seed of an eviction has only open transactions.
+   */
+  #lacksArchivedProducers(segment: Segment): boolean {
+    const { base, end } = segment
+    const isFirst = this.#segments.length === 1 && base === this.#starts.local
+    if (!isFirst || this.#starts.log >= base || end === base) return false
+    const { seed } = this.#entry
+    if (seed?.base !== base) return true
+    const { size, parts } = seededProducers(this.#state, seed, base)
+    return size > 0 && size === parts.open.count
+  }
+
+  /** An idle log has one segment, which would become active again without its trailer. */
+  async #finishSoleSegment(): Promise<void> {
+    const [segment] = this.#segments
+    const isWhole = this.#pending.length === 0 && this.#hole === null
+    if (segment?.sealed !== null || !isWhole || this.#end < this.#provenEnd) return
+    // A reset or a truncation also leaves an unsealed first segment, usually with a seed.
+    const { generation, seed } = this.#entry
+    const wasSealed = generation === 0 || (seed?.base !== segment.base && this.#hasExcess)
+    if (wasSealed && this.#lacksArchivedProducers(segment)) await this.#finishSegment(segment)
   }
 
   /** Completes recovery and returns the log. All its data is durable, or is in `deferred`. */
@@ -498,6 +533,7 @@ export class PartitionOpening {
 
   async #toLog(): Promise<PartitionLog> {
     while (await this.#bridge(this.#pending[0]));
+    await this.#finishSoleSegment()
     await this.#opener.loadProducers()
     const hole = this.#hole
     if (hole !== null && hole.end > this.#end && this.#wasDurable) {
