@@ -5,11 +5,10 @@ import { Prng } from '../../src/base/prng.ts'
 import { MiB } from '../../src/base/units.ts'
 import { SectionKind, sectionOf } from '../../src/log/segment/segment-format.ts'
 import { pick } from '../simulator/plan.ts'
-import { encodeBatch } from '../simulator/records.ts'
+import { Senders, endAnyhow } from './histories.ts'
 import { scenario, type Scenario } from './scenario.ts'
 
 const STEPS = 30
-const ENDS = ['stop', 'kill', 'powerCut'] as const
 const TIERED = {
   'remote.storage.enable': 'true',
   'tier.upload.max.lag.ms': '1000',
@@ -22,18 +21,16 @@ const settings = {
 const SLOW = { transferMs: [1, 20], syncMs: [2, 30], entriesMs: [0.05, 0.5] } as const
 
 class History {
-  /** The offsets of each producer's batches, by sequence. */
-  readonly #offsets = new Map<number, number[]>()
   readonly #it: Scenario
   readonly #random: Prng
   readonly #isLone: boolean
-  readonly #createdMs: number
+  readonly #senders: Senders
 
   constructor(it: Scenario, random: Prng, isLone: boolean) {
     this.#it = it
     this.#random = random
     this.#isLone = isLone
-    this.#createdMs = it.cluster.clock.wallMs()
+    this.#senders = new Senders(it)
   }
 
   async step(): Promise<void> {
@@ -46,17 +43,8 @@ class History {
     else await this.#strike(id)
   }
 
-  #send(producerId: number, baseSequence: number): Promise<number> {
-    const producer = { producerId, producerEpoch: 0, baseSequence }
-    const batch = encodeBatch([{ key: 'k', value: 'v' }], this.#createdMs, producer)
-    return this.#it.cluster.client.produce(this.#it.topic, batch)
-  }
-
   async #write(): Promise<void> {
-    const producerId = 1 + this.#random.below(6)
-    const offsets = this.#offsets.get(producerId) ?? []
-    this.#offsets.set(producerId, offsets)
-    offsets.push(await this.#send(producerId, offsets.length))
+    await this.#senders.write(1 + this.#random.below(6), 'k')
   }
 
   /** Damages the trailer that recovery needs, and restarts the broker until it is repaired. */
@@ -64,7 +52,7 @@ class History {
     const [it, random] = [this.#it, this.#random]
     const { cluster } = it
     const machine = cluster.machine(id)
-    const end = (): Promise<void> => Promise.resolve(machine[pick(random, ENDS)]())
+    const end = (): Promise<void> => endAnyhow(random, machine)
     const newest = it.replica(id)?.log.segments.findLast(({ sealed }) => sealed !== null)
     const section = newest?.sealed && sectionOf(newest.sealed.footer, SectionKind.producers)
     await end()
@@ -88,10 +76,8 @@ class History {
   }
 
   async #check(): Promise<void> {
-    for (const [producerId, offsets] of this.#offsets) {
-      for (const [sequence, offset] of [...offsets.entries()].slice(-5))
-        assert.equal(await this.#send(producerId, sequence), offset, 'A retry is stored once')
-    }
+    for (const sent of this.#senders.recent)
+      assert.equal(await this.#senders.send(sent), sent.offset, 'A retry is stored once')
   }
 }
 

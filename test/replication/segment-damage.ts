@@ -60,6 +60,8 @@ export async function offsetsOn(it: Scenario, broker: number): Promise<number[] 
       const read = await reader.read(from, limits)
       const batch = Buffer.concat(read.parts)
       read.release()
+      // A truncation has overtaken the reads.
+      if (read.nextOffset <= from) return null
       if (header.recordCount(batch, 0) > 0) offsets.push(header.baseOffset(batch, 0))
       from = read.nextOffset
     }

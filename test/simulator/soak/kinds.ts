@@ -1,8 +1,10 @@
 // The simulations that a soak runs. A seed decides everything in each of them.
 import { asError } from '../../../src/base/errors.ts'
 import { simulateMembership } from '../../cluster/member/faults.ts'
+import { withEncryptedFixtures } from '../../log/encrypted/support.ts'
 import { simulateShortages } from '../../log/shortage-scenario.ts'
 import { simulate as simulateRaft } from '../../raft/simulation.ts'
+import { runDamageHistory } from '../../replication/damage-history.ts'
 import { runRetryHistory } from '../../replication/retry-history.ts'
 import { SIMULATED } from '../../survival/simulated/events.ts'
 import '../../survival/simulated/preload.ts'
@@ -56,6 +58,8 @@ const SIMULATIONS: Record<Kind, Simulation> = {
   tier: throwing((seed) => simulateTier(seed, noChaosCounts())),
   log: throwing(simulateShortages),
   retries: throwing(runRetryHistory),
+  damage: throwing(runDamageHistory),
+  'encrypted-damage': throwing((seed) => withEncryptedFixtures(() => runDamageHistory(seed))),
   raft: throwing(simulateRaft),
 }
 

@@ -20,6 +20,8 @@ export const SHARES = {
   tier: 1,
   log: 1,
   retries: 1,
+  damage: 1,
+  'encrypted-damage': 1,
   raft: 0.25,
 }
 /** A kind of simulation. */
