@@ -1,16 +1,15 @@
 // A follower that has diverged must truncate inside a damaged segment. The truncation may wait for
 // the repair only if that can end, and a follower that drops shared records is incomplete.
-import { afterEach, describe, expect, test, vi } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { offset } from '../../src/base/units.ts'
+import { withEncryptedFixtures } from '../log/encrypted/support.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
 import { damageOf, fill, healed, logOf, pathOf, range, valueOf } from './segment-damage.ts'
 import { flip, settings } from './segment-damage.ts'
 
 const SHARED = 5
-
-afterEach(() => vi.unstubAllEnvs())
 
 /** Cuts broker 1 off. Its sealed segment has the shared offsets, and three that only it has. */
 async function diverge(it: Scenario): Promise<void> {
@@ -51,10 +50,10 @@ function refuseCopies({ cluster }: Scenario): () => void {
   return () => calls.mockRestore()
 }
 
-describe.each(['plain', 'encrypted'])('A follower whose disk is %s', (kind) => {
+function testFollower(kind: 'plain' | 'encrypted'): void {
   const run = (steps: Parameters<typeof scenario>[1]) => (): Promise<void> => {
-    if (kind === 'encrypted') vi.stubEnv('STRATALOG_TEST_ENCRYPTED', '1')
-    return scenario({}, steps)()
+    const work = scenario({}, steps)
+    return kind === 'encrypted' ? withEncryptedFixtures(work) : work()
   }
 
   test(
@@ -116,7 +115,10 @@ describe.each(['plain', 'encrypted'])('A follower whose disk is %s', (kind) => {
       expect(await healed(it, 1)).toEqual(range(SHARED + 1))
     }),
   )
-})
+}
+
+describe('A plain follower', () => testFollower('plain'))
+describe('An encrypted follower', () => testFollower('encrypted'))
 
 test(
   'PartitionLog.truncate() refuses to end before a missing file, which a rewind would not notice',
