@@ -118,6 +118,13 @@ test.each([
   ['a, b<a, b a, delete, unused b a', 'b, b, a b'],
   ['a, b<a, b<a c, delete 3', 'b, b, b c'],
   ['a, b<a, b, mode IMPORT, delete 2, mode READWRITE, unused b<a c', 'b, b, b'],
+  ['unused a, b, b<a', 'b, b'],
+  ['unused a, b, unused b<a, b c', 'b, b c'],
+  ['unused a b, b, b<a', 'b, b'],
+  ['a, b, c<a<b', 'c, c, c'],
+  ['unused a, unused b<a, a c, b<a c', 'b c, b c'],
+  ['a, unused b<a, a c, a<b c', 'a, a c, a c'],
+  ['a b, b<a, c<b', 'b c, c, c'],
   ['a=1, b=1, delete, unused b=1', 'b, b'],
   ['a=1, a=1 c=2, delete 2, b=1', 'b, b c, b'],
   ['unused a=1 b=2, c=1 a=2 b=3', 'a b c'],
@@ -136,6 +143,7 @@ test.each([
   ['a, b<a, a c, b<a c', 'b may lack the values in a'],
   ['a, b<a, delete 2, a c, b<a', 'b may lack the values in a'],
   ['a, b<a, c<a b', 'c may lack the values in b'],
+  ['a, b, unused b<a, b c', 'b may lack the values in a'],
 ])('a query reports a name that is in doubt: %s', async (steps, warning) => {
   expect(await all(await story(steps))).toContain(warning)
 })

@@ -16,13 +16,15 @@ export interface AvroRecord {
 
 /** One field through all versions. */
 export interface Thread {
-  /** Its latest name, and the position of the latest version that has it. */
-  name: string
+  /** Its latest name, or null once it has joined another, and the position of that version. */
+  name: string | null
   last: number
   /** All its names and aliases. */
   readonly known: Set<string>
   /** Its name in each version that has it, by rank. */
   readonly names: Map<number, string>
+  /** The threads that a late alias has led into this one. They share its names from then on. */
+  readonly joined: Thread[]
 }
 
 interface Declared {
@@ -54,6 +56,10 @@ export function recordsIn(version: Version): readonly AvroRecord[] {
   RECORDS.set(version, records)
   return records
 }
+
+/** Whether a version has had both as different fields. */
+const haveMet = (a: Thread, b: Thread): boolean =>
+  b.names.entries().some(([rank, name]) => (a.names.get(rank) ?? name) !== name)
 
 /** The fields of one record. */
 export class Threads {
@@ -99,19 +105,30 @@ export class Threads {
         taken.add(thread)
       }
     }
+    // Avro reads a field by its name and by each alias, so it can continue several threads.
+    for (const [[name, ...aliases], thread] of found) {
+      for (const each of [name, ...aliases]) {
+        const other = holder(each)
+        if (other === undefined || (each !== name && haveMet(thread, other))) continue
+        other.name = null
+        thread.joined.push(other, ...other.joined.splice(0))
+      }
+    }
     this.#position++
     for (const names of fields) this.#extend(found.get(names), names, rank)
   }
 
   #extend(old: Thread | undefined, [name, ...aliases]: Names, rank: number): void {
-    const thread = old ?? { name, last: 0, known: new Set(), names: new Map() }
+    const thread = old ?? { name, last: 0, known: new Set(), names: new Map(), joined: [] }
     thread.name = name
     thread.last = this.#position
-    thread.names.set(rank, name)
+    for (const one of [thread, ...thread.joined]) {
+      one.names.set(rank, name)
+      for (const each of [name, ...aliases]) one.known.add(each)
+    }
     for (const each of [name, ...aliases]) {
       const others = this.of(each).filter((one) => one !== thread)
       this.#byName.set(each, each === name ? [thread, ...others] : [...others, thread])
-      thread.known.add(each)
     }
   }
 }

@@ -128,9 +128,10 @@ function* tangles(threads: Threads, fields: readonly Identity[]): Generator<[Ide
       names.includes(thread.names.get(rank) ?? '')
     // The subject may lack these schemas.
     if (![firstId, lastId].every((rank) => all.some((one) => isAt(one, rank)))) continue
-    const own = all.find(
+    const path = all.find(
       (one) => isAt(one, firstId) && isAt(one, lastId) && names.every((n) => one.known.has(n)),
     )
+    const own = path && (all.find((one) => one.joined.includes(path) && isAt(one, lastId)) ?? path)
     const other = own && holders.get(own)
     if (own === undefined) {
       const shared = names.find((one) => threads.of(one).length > 1) ?? name
