@@ -65,6 +65,8 @@ const haveMet = (a: Thread, b: Thread): boolean =>
 export class Threads {
   /** The threads that have had each name or alias, the latest holder of the name first. */
   readonly #byName = new Map<string, Thread[]>()
+  /** The ranks of the versions that have the record. */
+  readonly ranks: Set<number> = new Set()
   #position = 0
 
   /** Returns the threads that have had a name or an alias. */
@@ -115,6 +117,7 @@ export class Threads {
       }
     }
     this.#position++
+    this.ranks.add(rank)
     for (const names of fields) this.#extend(found.get(names), names, rank)
   }
 

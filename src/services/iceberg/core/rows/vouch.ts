@@ -128,6 +128,13 @@ function* tangles(threads: Threads, fields: readonly Identity[]): Generator<[Ide
       names.includes(thread.names.get(rank) ?? '')
     // The subject may lack these schemas.
     if (![firstId, lastId].every((rank) => all.some((one) => isAt(one, rank)))) continue
+    // It may also lack the only version with a rename. The standing of that version then decides.
+    const isUnseen = ([from, to, low]: Proof): boolean =>
+      low > 0 &&
+      !threads.ranks.has(low) &&
+      !field.owners.includes(from) &&
+      !threads.of(to).some(({ known }) => known.has(from))
+    if (proofsOf(field).some(isUnseen)) continue
     const path = all.find(
       (one) => isAt(one, firstId) && isAt(one, lastId) && names.every((n) => one.known.has(n)),
     )
