@@ -395,3 +395,81 @@ test.each([
     expect((await notesOf(lake)).join()).toContain('may have values of')
   }),
 )
+
+/** Returns a field with a record of integers. `b<a` has an alias, and so can the record. */
+function nested(field: string, record: string, ...words: string[]) {
+  const named = (word: string) => {
+    const [name, ...aliases] = word.split('<')
+    return { name, ...(aliases.length > 0 && { aliases }) }
+  }
+  const fields = words.map((word) => ({ ...named(word), type: 'int', default: 0 }))
+  return [field, { type: 'record', ...named(record), fields }, { default: {} }] as const
+}
+const [X, Y] = [nested('x', 'p.R', 'a'), nested('y', 'q.R', 'a')]
+const RENAMED = nested('x', 'p.R', 'b<a')
+
+test.each([
+  [
+    'one is renamed',
+    [
+      [X, Y],
+      [RENAMED, Y],
+    ],
+    [0, 1],
+    [],
+  ],
+  [
+    'one reuses the name',
+    [
+      [X, Y],
+      [nested('x', 'p.R', 'b<a', 'a'), Y],
+    ],
+    [0, 1],
+    [],
+  ],
+  [
+    'one is a copy',
+    [
+      [X, ['y', 'p.R']],
+      [X, nested('y', 'S<p.R', 'b<a')],
+    ],
+    [0, 1],
+    [],
+  ],
+  [
+    'one is mixed',
+    [
+      [X, Y],
+      [RENAMED, Y],
+      [nested('x', 'p.R', 'a', 'c'), Y],
+    ],
+    [0, 2],
+    ['x.a'],
+  ],
+  ['one returns', [[X, Y], [RENAMED], [RENAMED, Y]], [0, 1, 2], []],
+  [
+    'a copy is mixed',
+    [
+      [X, ['y', 'p.R']],
+      [X, nested('y', 'q.R', 'b<a')],
+      [X, nested('y', 'q.R', 'a', 'c')],
+    ],
+    [0, 2],
+    ['y.a'],
+  ],
+] as const)('Records of one name have their own fields if %s', (_, versions, order, doubted) =>
+  withLake(async (lake) => {
+    const values = []
+    for (const fields of versions) {
+      const source = avro(...fields)
+      values.push(
+        serializer(
+          await lake.register(source),
+          source,
+        )(Object.fromEntries(fields.map(([name]) => [name, {}]))),
+      )
+    }
+    for (const at of order) await lake.add(must(values[at], 'A record'))
+    expect((await notesOf(lake)).map((note) => note.split(' ')[0])).toEqual(doubted)
+  }),
+)

@@ -9,6 +9,8 @@ type Names = readonly [name: string, ...aliases: string[]]
 
 /** A record of a schema. */
 export interface AvroRecord {
+  /** Its full name. */
+  readonly name: string
   /** As in `Member`. */
   readonly owners: readonly string[]
   readonly fields: readonly Names[]
@@ -29,7 +31,11 @@ export interface Thread {
 
 interface Declared {
   readonly name?: unknown
+  readonly namespace?: unknown
   readonly aliases?: unknown
+  readonly type?: unknown
+  readonly items?: unknown
+  readonly values?: unknown
   readonly fields?: unknown
 }
 
@@ -44,29 +50,42 @@ function namesOf(json: Declared | null): Names {
 
 /** Returns the records of a version and its references. */
 export function recordsIn(version: Version): readonly AvroRecord[] {
-  const records = RECORDS.get(version) ?? []
-  const visit = (_: string, json: Declared | null): unknown => {
-    if (!Array.isArray(json?.fields)) return json
-    const fields = (json.fields as (Declared | null)[]).map(namesOf)
-    records.push({ owners: namesOf(json).map((name) => `avro:${name}`), fields })
-    return json
+  const known = RECORDS.get(version)
+  if (known !== undefined) return known
+  const records = new Map<string, AvroRecord>()
+  const texts = version.type === 'AVRO' ? textsOf(version) : []
+  const types = texts.map((text): [unknown, space: string] => [parsed(text), ''])
+  for (const [type, outer] of types) {
+    if (Array.isArray(type)) for (const branch of type) types.push([branch, outer])
+    if (typeof type !== 'object' || type === null) continue
+    const json: Declared = type
+    for (const inner of [json.type, json.items, json.values]) types.push([inner, outer])
+    if (!Array.isArray(json.fields) || typeof json.name !== 'string') continue
+    const space = typeof json.namespace === 'string' ? json.namespace : outer
+    const full = space === '' || json.name.includes('.') ? json.name : `${space}.${json.name}`
+    const [name, fields] = [shortened(full), json.fields as (Declared | null)[]]
+    const owners = namesOf(json).map((each) => `avro:${each}`)
+    records.set(name, { name, owners, fields: fields.map(namesOf) })
+    types.push([fields, full.slice(0, Math.max(0, full.lastIndexOf('.')))])
   }
-  if (!RECORDS.has(version) && version.type === 'AVRO')
-    for (const text of textsOf(version)) parsed(text, visit)
-  RECORDS.set(version, records)
-  return records
+  const all = [...records.values()]
+  RECORDS.set(version, all)
+  return all
 }
 
 /** Whether a version has had both as different fields. */
 const haveMet = (a: Thread, b: Thread): boolean =>
-  b.names.entries().some(([rank, name]) => (a.names.get(rank) ?? name) !== name)
+  [...b.names].some(([rank, name]) => (a.names.get(rank) ?? name) !== name)
 
 /** The fields of one record. */
 export class Threads {
   /** The threads that have had each name or alias, the latest holder of the name first. */
   readonly #byName = new Map<string, Thread[]>()
-  /** The ranks of the versions that have the record. */
-  readonly ranks: Set<number> = new Set()
+  /** The record in each version that has it, by rank. */
+  readonly ranks: Map<number, AvroRecord> = new Map()
+  /** All its full names, and all its owners. */
+  readonly names: Set<string> = new Set()
+  readonly owners: Set<string> = new Set()
   #position = 0
 
   /** Returns the threads that have had a name or an alias. */
@@ -74,8 +93,9 @@ export class Threads {
     return this.#byName.get(name) ?? []
   }
 
-  /** Adds the fields of the next version. */
-  add(fields: readonly Names[], rank: number): void {
+  /** Adds the record of the next version. */
+  add(record: AvroRecord, rank: number): void {
+    const { fields } = record
     const found = new Map<Names, Thread>()
     const taken = new Set<Thread>()
     const holder = (name: string): Thread | undefined =>
@@ -117,7 +137,9 @@ export class Threads {
       }
     }
     this.#position++
-    this.ranks.add(rank)
+    this.ranks.set(rank, record)
+    this.names.add(record.name)
+    for (const owner of record.owners) this.owners.add(owner)
     for (const names of fields) this.#extend(found.get(names), names, rank)
   }
 
@@ -136,15 +158,44 @@ export class Threads {
   }
 }
 
-/** Returns the threads by the owners of their records. `ranked` has the versions, oldest first. */
-export function threadsOf(ranked: Iterable<readonly [Version, number]>): Map<string, Threads> {
-  const all = new Map<string, Threads>()
+/** A record in one version, and in the version before. */
+interface Step {
+  readonly record: AvroRecord
+  readonly rank: number
+  readonly before: Step | undefined
+}
+
+/**
+ * Returns the threads of each record. `ranked` has the versions, oldest first. Avro finds a record
+ * without its namespace and by its aliases, so several records can continue one.
+ */
+export function threadsOf(ranked: Iterable<readonly [Version, number]>): Threads[] {
+  const latest = new Map<string, Step[]>()
+  /** The steps that no later one continues, by the full names of their records. */
+  const ends = new Map<string, Step>()
   for (const [version, rank] of ranked) {
-    for (const { owners, fields } of recordsIn(version)) {
-      const threads = owners.flatMap((owner) => all.get(owner) ?? [])[0] ?? new Threads()
-      for (const owner of owners) all.set(owner, threads)
-      threads.add(fields, rank)
+    const records = recordsIn(version)
+    const names = new Set(records.map(({ name }) => name))
+    const steps = records.map((record): Step => {
+      const own = ends.get(record.name)
+      if (own !== undefined) return { record, rank, before: own }
+      const olds = record.owners.flatMap((owner) => latest.get(owner) ?? [])
+      const moved = olds.find(
+        (old) => ends.get(old.record.name) === old && !names.has(old.record.name),
+      )
+      if (moved !== undefined) ends.delete(moved.record.name)
+      return { record, rank, before: moved ?? olds[0] }
+    })
+    for (const { owners } of records) for (const owner of owners) latest.set(owner, [])
+    for (const step of steps) {
+      ends.set(step.record.name, step)
+      for (const owner of step.record.owners) latest.get(owner)?.push(step)
     }
   }
-  return all
+  return [...ends.values()].map((end) => {
+    const [threads, steps] = [new Threads(), [] as Step[]]
+    for (let step: Step | undefined = end; step !== undefined; step = step.before) steps.push(step)
+    for (const { record, rank } of steps.reverse()) threads.add(record, rank)
+    return threads
+  })
 }

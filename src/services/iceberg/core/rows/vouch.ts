@@ -106,7 +106,7 @@ function* links(
 }
 
 /** Returns the threads of the subjects that have aliases. Withdrawn versions do not count. */
-function threadsIn({ all, ancestors }: Subjects): [owner: string, Threads][] {
+function threadsIn({ all, ancestors }: Subjects): Threads[] {
   const ranked = (version: Version): [Version, number][] => {
     const { rank = 0, standing } = ancestors.get(version.id ?? 0) ?? {}
     return standing === 'withdrawn' || rank === 0 ? [] : [[version, rank]]
@@ -114,7 +114,37 @@ function threadsIn({ all, ancestors }: Subjects): [owner: string, Threads][] {
   return all
     .filter((versions) => versions.some(hasAliases))
     .map((versions) => versions.toSorted((a, b) => a.version - b.version))
-    .flatMap((versions) => [...threadsOf(versions.flatMap(ranked))])
+    .flatMap((versions) => threadsOf(versions.flatMap(ranked)))
+}
+
+/**
+ * Returns the records that a struct holds, each with its fields. A nested field knows no namespace,
+ * so a record that has exactly the struct's newest fields rules out its namesakes.
+ */
+function recordsOf(all: readonly Threads[], fields: readonly Identity[]): [Threads, Identity[]][] {
+  const owners = [...new Set(fields.flatMap((field) => field.owners))]
+  const held = all
+    .filter((threads) => owners.some((owner) => threads.owners.has(owner)))
+    .map((threads): [Threads, Identity[]] => [
+      threads,
+      fields.filter(
+        ({ owners, records }) =>
+          owners.some((owner) => threads.owners.has(owner)) &&
+          (records?.some((name) => threads.names.has(name)) ?? true),
+      ),
+    ])
+  const newest = (own: Identity[]): number => Math.max(...own.map(({ lastId }) => lastId))
+  const exact = held.filter(([threads, own]) => {
+    const rank = newest(own)
+    const names = new Set(own.flatMap(({ name, lastId }) => (lastId === rank ? name : [])))
+    const declared = threads.ranks.get(rank)?.fields
+    return declared?.length === names.size && declared.every(([name]) => names.has(name))
+  })
+  // The newest fields tell nothing about a record that their version lacks.
+  const isRuledOut = ([threads, own]: [Threads, Identity[]]): boolean =>
+    exact.some(([, others]) => own.every((field) => others.includes(field))) &&
+    threads.ranks.has(newest(own))
+  return held.filter((one) => exact.includes(one) || !isRuledOut(one))
 }
 
 /** Yields the fields that are not one thread of a record, and those that share one. */
@@ -215,12 +245,7 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const tangled = threads.flatMap(([owner, own]) => [
-      ...tangles(
-        own,
-        fields.filter(({ owners }) => owners.includes(owner)),
-      ),
-    ])
+    const tangled = recordsOf(threads, fields).flatMap((record) => [...tangles(...record)])
     const others = new Map([...tangled, ...links(aliases, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
