@@ -40,6 +40,7 @@ interface Declared {
 }
 
 const RECORDS = new WeakMap<Version, AvroRecord[]>()
+const THREADS = new WeakMap<readonly Version[], { ranks: string; all: readonly Threads[] }>()
 
 function namesOf(json: Declared | null): Names {
   const [name = '', ...aliases] = [json?.name, json?.aliases]
@@ -169,7 +170,7 @@ interface Step {
  * Returns the threads of each record. `ranked` has the versions, oldest first. Avro finds a record
  * without its namespace and by its aliases, so several records can continue one.
  */
-export function threadsOf(ranked: Iterable<readonly [Version, number]>): Threads[] {
+function follow(ranked: Iterable<readonly [Version, number]>): Threads[] {
   const latest = new Map<string, Step[]>()
   /** The steps that no later one continues, by the full names of their records. */
   const ends = new Map<string, Step>()
@@ -198,4 +199,21 @@ export function threadsOf(ranked: Iterable<readonly [Version, number]>): Threads
     for (const { record, rank } of steps.reverse()) threads.add(record, rank)
     return threads
   })
+}
+
+/**
+ * Returns the threads of a subject's records. A version of rank 0 does not count. The broker's main
+ * thread asks after every conversion, so the result is kept.
+ */
+export function threadsOf(
+  versions: readonly Version[],
+  rankOf: (version: Version) => number,
+): readonly Threads[] {
+  const ranks = versions.map(rankOf).join()
+  const known = THREADS.get(versions)
+  if (known?.ranks === ranks) return known.all
+  const counted = versions.filter((one) => rankOf(one) > 0).sort((a, b) => a.version - b.version)
+  const all = follow(counted.map((one) => [one, rankOf(one)]))
+  THREADS.set(versions, { ranks, all })
+  return all
 }

@@ -107,14 +107,11 @@ function* links(
 
 /** Returns the threads of the subjects that have aliases. Withdrawn versions do not count. */
 function threadsIn({ all, ancestors }: Subjects): Threads[] {
-  const ranked = (version: Version): [Version, number][] => {
-    const { rank = 0, standing } = ancestors.get(version.id ?? 0) ?? {}
-    return standing === 'withdrawn' || rank === 0 ? [] : [[version, rank]]
+  const rankOf = ({ id = 0 }: Version): number => {
+    const { rank = 0, standing } = ancestors.get(id) ?? {}
+    return standing === 'withdrawn' ? 0 : rank
   }
-  return all
-    .filter((versions) => versions.some(hasAliases))
-    .map((versions) => versions.toSorted((a, b) => a.version - b.version))
-    .flatMap((versions) => threadsOf(versions.flatMap(ranked)))
+  return all.flatMap((versions) => (versions.some(hasAliases) ? threadsOf(versions, rankOf) : []))
 }
 
 /**
