@@ -406,7 +406,7 @@ function nested(field: string, record: string, ...words: string[]) {
   return [field, { type: 'record', ...named(record), fields }, { default: {} }] as const
 }
 const [X, Y] = [nested('x', 'p.R', 'a'), nested('y', 'q.R', 'a')]
-const RENAMED = nested('x', 'p.R', 'b<a')
+const [RENAMED, BOTH] = [nested('x', 'p.R', 'b<a'), nested('y', 'q.R', 'a', 'b')]
 
 test.each([
   [
@@ -446,6 +446,25 @@ test.each([
     [0, 2],
     ['x.a'],
   ],
+  [
+    'one has both names',
+    [
+      [X, BOTH],
+      [RENAMED, BOTH],
+    ],
+    [0, 1],
+    [],
+  ],
+  [
+    'one is split',
+    [
+      [X, BOTH],
+      [RENAMED, BOTH],
+      [nested('x', 'p.R', 'b'), BOTH],
+    ],
+    [0, 2],
+    ['x.a', 'x.b'],
+  ],
   ['one returns', [[X, Y], [RENAMED], [RENAMED, Y]], [0, 1, 2], []],
   [
     'a copy is mixed',
@@ -473,3 +492,15 @@ test.each([
     expect((await notesOf(lake)).map((note) => note.split(' ')[0])).toEqual(doubted)
   }),
 )
+
+test('An alias of a renamed record counts in the subject of its new name', () =>
+  withLake(async (lake) => {
+    const register = async (subject: string, record: string, word: string) => {
+      const source = { ...avro(), text: JSON.stringify(nested('', record, word)[1]) }
+      return serializer(await lake.register(source, subject), source)({})
+    }
+    const old = await register('p.Old', 'p.Old', 'a<z')
+    await register('p.New', 'p.New<Old', 'b<a')
+    await lake.add(old, await register('p.New', 'p.New<Old', 'b'))
+    expect((await notesOf(lake)).join()).toContain('b may lack the values in a')
+  }))

@@ -9,8 +9,9 @@ type Names = readonly [name: string, ...aliases: string[]]
 
 /** A record of a schema. */
 export interface AvroRecord {
-  /** Its full name. */
+  /** Its full name, and those of its aliases. */
   readonly name: string
+  readonly aliases: readonly string[]
   /** As in `Member`. */
   readonly owners: readonly string[]
   readonly fields: readonly Names[]
@@ -49,6 +50,9 @@ function namesOf(json: Declared | null): Names {
   return [name, ...aliases]
 }
 
+const within = (space: string, name: string): string =>
+  space === '' || name.includes('.') ? name : `${space}.${name}`
+
 /** Returns the records of a version and its references. */
 export function recordsIn(version: Version): readonly AvroRecord[] {
   const known = RECORDS.get(version)
@@ -62,12 +66,15 @@ export function recordsIn(version: Version): readonly AvroRecord[] {
     const json: Declared = type
     for (const inner of [json.type, json.items, json.values]) types.push([inner, outer])
     if (!Array.isArray(json.fields) || typeof json.name !== 'string') continue
-    const space = typeof json.namespace === 'string' ? json.namespace : outer
-    const full = space === '' || json.name.includes('.') ? json.name : `${space}.${json.name}`
+    const full = within(typeof json.namespace === 'string' ? json.namespace : outer, json.name)
+    const space = full.slice(0, Math.max(0, full.lastIndexOf('.')))
+    const aliases = [json.aliases]
+      .flat()
+      .flatMap((each) => (typeof each === 'string' ? shortened(within(space, each)) : []))
     const [name, fields] = [shortened(full), json.fields as (Declared | null)[]]
     const owners = namesOf(json).map((each) => `avro:${each}`)
-    records.set(name, { name, owners, fields: fields.map(namesOf) })
-    types.push([fields, full.slice(0, Math.max(0, full.lastIndexOf('.')))])
+    records.set(name, { name, aliases, owners, fields: fields.map(namesOf) })
+    types.push([fields, space])
   }
   const all = [...records.values()]
   RECORDS.set(version, all)
@@ -84,7 +91,8 @@ export class Threads {
   readonly #byName = new Map<string, Thread[]>()
   /** The record in each version that has it, by rank. */
   readonly ranks: Map<number, AvroRecord> = new Map()
-  /** All its full names, and all its owners. */
+  /** All its declarations, full names and owners. */
+  readonly records: Set<AvroRecord> = new Set()
   readonly names: Set<string> = new Set()
   readonly owners: Set<string> = new Set()
   #position = 0
@@ -139,7 +147,8 @@ export class Threads {
     }
     this.#position++
     this.ranks.set(rank, record)
-    this.names.add(record.name)
+    this.records.add(record)
+    for (const name of [record.name, ...record.aliases]) this.names.add(name)
     for (const owner of record.owners) this.owners.add(owner)
     for (const names of fields) this.#extend(found.get(names), names, rank)
   }

@@ -6,7 +6,7 @@
 import type { Columns, Identity, Proof } from '../format/columns.ts'
 import { hasOtherSchema, withStale, type Reason } from './history.ts'
 import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './identity.ts'
-import { recordsIn, threadsOf, type Thread, type Threads } from './threads.ts'
+import { recordsIn, threadsOf, type AvroRecord, type Thread, type Threads } from './threads.ts'
 import { hasAliases, type Subjects, type Version } from './versions.ts'
 
 /** An alias of an Avro field, in the first of consecutive versions that have it. */
@@ -20,11 +20,13 @@ interface Alias {
   readonly isRepeated: boolean
   /** Whether one of these versions is kept. */
   isKept: boolean
+  /** The records of these versions that have it. */
+  readonly records: AvroRecord[]
 }
 
-const renamesIn = (version: Version): Pick<Alias, 'from' | 'to' | 'owners'>[] =>
-  (hasAliases(version) ? recordsIn(version) : []).flatMap(({ owners, fields }) =>
-    fields.flatMap(([to, ...olds]) => olds.map((from) => ({ from, to, owners }))),
+const renamesIn = (version: Version): { from: string; to: string; record: AvroRecord }[] =>
+  (hasAliases(version) ? recordsIn(version) : []).flatMap((record) =>
+    record.fields.flatMap(([to, ...olds]) => olds.map((from) => ({ from, to, record }))),
   )
 
 /** Returns the aliases by their old names. Withdrawn versions do not count. */
@@ -39,14 +41,18 @@ function aliasesOf({ all, ancestors }: Subjects): Map<string, Alias[]> {
       // A schema that is registered again keeps its low rank.
       const place = { version: one.version, rank: own > lastRank ? own : lastRank + 0.5 }
       const present = new Map<string, Alias>()
-      for (const rename of renamesIn(one)) {
+      for (const { from, to, record } of renamesIn(one)) {
+        const rename = { from, to, owners: record.owners }
         const key = JSON.stringify(rename)
-        const alias = previous.get(key) ?? {
-          ...rename,
-          ...place,
-          isRepeated: seen.has(key),
-          isKept: false,
-        }
+        const alias = present.get(key) ??
+          previous.get(key) ?? {
+            ...rename,
+            ...place,
+            isRepeated: seen.has(key),
+            isKept: false,
+            records: [],
+          }
+        alias.records.push(record)
         alias.isKept ||= standing === 'kept'
         present.set(key, alias)
         aliases.add(alias)
@@ -80,9 +86,16 @@ function withDoubts(
 /** Yields each of `filled` that an alias makes one with another of `fields`, and that one. */
 function* links(
   aliases: ReadonlyMap<string, readonly Alias[]>,
+  all: readonly Threads[],
   fields: readonly Identity[],
   filled = fields,
 ): Generator<[Identity, string]> {
+  const held = recordsOf(all, fields)
+  const isOfNamesake = ({ records }: Alias, field: Identity): boolean => {
+    const hasAlias = (threads: Threads): boolean => records.some((one) => threads.records.has(one))
+    const holders = held.flatMap(([threads, own]) => (own.includes(field) ? threads : []))
+    return holders.length > 0 && !holders.some(hasAlias) && all.some(hasAlias)
+  }
   for (const field of filled.filter(({ firstId, isStranded }) => firstId > 0 && !isStranded)) {
     const names = new Set([field.name, ...field.former.map(([name]) => name)])
     for (const from of names) {
@@ -90,6 +103,7 @@ function* links(
         const { to, rank, version, isKept, isRepeated } = alias
         const isBefore = (isKept ? field.firstId : field.lastId) < rank
         if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
+        if (isOfNamesake(alias, field)) continue
         const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
         const isApplied = (one: Identity): boolean =>
           wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
@@ -243,7 +257,7 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
   }
   const next = withDoubts(columns, (fields) => {
     const tangled = recordsOf(threads, fields).flatMap((record) => [...tangles(...record)])
-    const others = new Map([...tangled, ...links(aliases, fields), ...shifts(fields)])
+    const others = new Map([...tangled, ...links(aliases, threads, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
   return withStale(next, [...stale])
@@ -254,10 +268,10 @@ export const UNCONFIRMED = 'and the registry cannot confirm that rename'
 
 /** Adds the doubts about the empty fields that `columns` has beyond those of `filled`. */
 export function withLinks(columns: Columns, filled: Columns, subjects: Subjects): Columns {
-  const aliases = aliasesOf(subjects)
+  const [aliases, threads] = [aliasesOf(subjects), threadsIn(subjects)]
   const isFilled = (field: Identity): boolean => (field.columns[0]?.id ?? 0) <= filled.lastId
   return withDoubts(columns, (fields) => {
-    const found = new Map(links(aliases, fields, fields.filter(isFilled)))
+    const found = new Map(links(aliases, threads, fields, fields.filter(isFilled)))
     return new Map(fields.map((field) => [field, isFilled(field) ? field.doubt : found.get(field)]))
   })
 }
