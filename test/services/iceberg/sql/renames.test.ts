@@ -164,6 +164,8 @@ test.each([
   ['a=1, b=1, purge 1, b=1', 'b, b, b'],
   ['elsewhere a=1, elsewhere b=1, unused c=1, a=1, purge 1, b=1', 'b, b'],
   ['a, unused b<a, b', 'b may lack the values in a'],
+  ['a, a k, purge 1, unused b<a k, a k c', 'a may have values of two fields'],
+  ['a, b<a a, purge 1, c<b a', 'c, a c, a c'],
   ['a, b<a, c<b, purge 2, c<b', 'c, c, c, c'],
   ['a x, b<a x, b y<x, purge 2, b y<x', 'b y, b y, b y, b y'],
 ])('a table knows its renames after their versions are gone: %s', async (steps, text) => {

@@ -159,14 +159,25 @@ function recordsOf(all: readonly Threads[], fields: readonly Identity[]): [Threa
 }
 
 /** Yields the fields that are not one thread of a record, and those that share one. */
-function* tangles(threads: Threads, fields: readonly Identity[]): Generator<[Identity, string]> {
+function* tangles(
+  threads: Threads,
+  fields: readonly Identity[],
+  lines: readonly ReadonlySet<number>[],
+): Generator<[Identity, string]> {
   const holders = new Map<Thread, Identity>()
   for (const field of fields) {
-    const { name, former, firstId, lastId } = field
+    const { name, former, lastId } = field
     const names = [name, ...former.map(([old]) => old)].filter((one) => threads.of(one).length > 0)
     const all = names.flatMap((one) => threads.of(one))
     const isAt = (thread: Thread, rank: number): boolean =>
       names.includes(thread.names.get(rank) ?? '')
+    // If the field's first version is gone, the next one that has the field stands for it.
+    const isGone =
+      !threads.ranks.has(field.firstId) &&
+      lines.some((line) => line.has(field.firstId) && line.has(lastId))
+    const isNext = (rank: number): boolean =>
+      rank > field.firstId && rank <= lastId && all.some((one) => isAt(one, rank))
+    const firstId = isGone ? ([...threads.ranks.keys()].find(isNext) ?? 0) : field.firstId
     // The subject may lack these schemas.
     if (![firstId, lastId].every((rank) => all.some((one) => isAt(one, rank)))) continue
     // It may also lack the only version with a rename. The standing of that version then decides.
@@ -256,7 +267,7 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const tangled = recordsOf(threads, fields).flatMap((record) => [...tangles(...record)])
+    const tangled = recordsOf(threads, fields).flatMap((record) => [...tangles(...record, lines)])
     const others = new Map([...tangled, ...links(aliases, threads, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
