@@ -9,6 +9,9 @@ type Names = readonly [name: string, ...aliases: string[]]
 
 /** A record of a schema. */
 export interface AvroRecord {
+  /** Its full name, and those of its aliases. */
+  readonly name: string
+  readonly aliases: readonly string[]
   /** As in `Member`. */
   readonly owners: readonly string[]
   readonly fields: readonly Names[]
@@ -16,22 +19,29 @@ export interface AvroRecord {
 
 /** One field through all versions. */
 export interface Thread {
-  /** Its latest name, and the position of the latest version that has it. */
-  name: string
+  /** Its latest name, or null once it has joined another, and the position of that version. */
+  name: string | null
   last: number
   /** All its names and aliases. */
   readonly known: Set<string>
   /** Its name in each version that has it, by rank. */
   readonly names: Map<number, string>
+  /** The threads that a late alias has led into this one. They share its names from then on. */
+  readonly joined: Thread[]
 }
 
 interface Declared {
   readonly name?: unknown
+  readonly namespace?: unknown
   readonly aliases?: unknown
+  readonly type?: unknown
+  readonly items?: unknown
+  readonly values?: unknown
   readonly fields?: unknown
 }
 
 const RECORDS = new WeakMap<Version, AvroRecord[]>()
+const THREADS = new WeakMap<readonly Version[], { ranks: string; all: readonly Threads[] }>()
 
 function namesOf(json: Declared | null): Names {
   const [name = '', ...aliases] = [json?.name, json?.aliases]
@@ -40,25 +50,51 @@ function namesOf(json: Declared | null): Names {
   return [name, ...aliases]
 }
 
+const within = (space: string, name: string): string =>
+  space === '' || name.includes('.') ? name : `${space}.${name}`
+
 /** Returns the records of a version and its references. */
 export function recordsIn(version: Version): readonly AvroRecord[] {
-  const records = RECORDS.get(version) ?? []
-  const visit = (_: string, json: Declared | null): unknown => {
-    if (!Array.isArray(json?.fields)) return json
-    const fields = (json.fields as (Declared | null)[]).map(namesOf)
-    records.push({ owners: namesOf(json).map((name) => `avro:${name}`), fields })
-    return json
+  const known = RECORDS.get(version)
+  if (known !== undefined) return known
+  const records = new Map<string, AvroRecord>()
+  const texts = version.type === 'AVRO' ? textsOf(version) : []
+  const types = texts.map((text): [unknown, space: string] => [parsed(text), ''])
+  for (const [type, outer] of types) {
+    if (Array.isArray(type)) for (const branch of type) types.push([branch, outer])
+    if (typeof type !== 'object' || type === null) continue
+    const json: Declared = type
+    for (const inner of [json.type, json.items, json.values]) types.push([inner, outer])
+    if (!Array.isArray(json.fields) || typeof json.name !== 'string') continue
+    const full = within(typeof json.namespace === 'string' ? json.namespace : outer, json.name)
+    const space = full.slice(0, Math.max(0, full.lastIndexOf('.')))
+    const aliases = [json.aliases]
+      .flat()
+      .flatMap((each) => (typeof each === 'string' ? shortened(within(space, each)) : []))
+    const [name, fields] = [shortened(full), json.fields as (Declared | null)[]]
+    const owners = namesOf(json).map((each) => `avro:${each}`)
+    records.set(name, { name, aliases, owners, fields: fields.map(namesOf) })
+    types.push([fields, space])
   }
-  if (!RECORDS.has(version) && version.type === 'AVRO')
-    for (const text of textsOf(version)) parsed(text, visit)
-  RECORDS.set(version, records)
-  return records
+  const all = [...records.values()]
+  RECORDS.set(version, all)
+  return all
 }
+
+/** Whether a version has had both as different fields. */
+const haveMet = (a: Thread, b: Thread): boolean =>
+  [...b.names].some(([rank, name]) => (a.names.get(rank) ?? name) !== name)
 
 /** The fields of one record. */
 export class Threads {
   /** The threads that have had each name or alias, the latest holder of the name first. */
   readonly #byName = new Map<string, Thread[]>()
+  /** The record in each version that has it, by rank. */
+  readonly ranks: Map<number, AvroRecord> = new Map()
+  /** All its declarations, full names and owners. */
+  readonly records: Set<AvroRecord> = new Set()
+  readonly names: Set<string> = new Set()
+  readonly owners: Set<string> = new Set()
   #position = 0
 
   /** Returns the threads that have had a name or an alias. */
@@ -66,8 +102,9 @@ export class Threads {
     return this.#byName.get(name) ?? []
   }
 
-  /** Adds the fields of the next version. */
-  add(fields: readonly Names[], rank: number): void {
+  /** Adds the record of the next version. */
+  add(record: AvroRecord, rank: number): void {
+    const { fields } = record
     const found = new Map<Names, Thread>()
     const taken = new Set<Thread>()
     const holder = (name: string): Thread | undefined =>
@@ -99,32 +136,93 @@ export class Threads {
         taken.add(thread)
       }
     }
+    // Avro reads a field by its name and by each alias, so it can continue several threads.
+    for (const [[name, ...aliases], thread] of found) {
+      for (const each of [name, ...aliases]) {
+        const other = holder(each)
+        if (other === undefined || (each !== name && haveMet(thread, other))) continue
+        other.name = null
+        thread.joined.push(other, ...other.joined.splice(0))
+      }
+    }
     this.#position++
+    this.ranks.set(rank, record)
+    this.records.add(record)
+    for (const name of [record.name, ...record.aliases]) this.names.add(name)
+    for (const owner of record.owners) this.owners.add(owner)
     for (const names of fields) this.#extend(found.get(names), names, rank)
   }
 
   #extend(old: Thread | undefined, [name, ...aliases]: Names, rank: number): void {
-    const thread = old ?? { name, last: 0, known: new Set(), names: new Map() }
+    const thread = old ?? { name, last: 0, known: new Set(), names: new Map(), joined: [] }
     thread.name = name
     thread.last = this.#position
-    thread.names.set(rank, name)
+    for (const one of [thread, ...thread.joined]) {
+      one.names.set(rank, name)
+      for (const each of [name, ...aliases]) one.known.add(each)
+    }
     for (const each of [name, ...aliases]) {
       const others = this.of(each).filter((one) => one !== thread)
       this.#byName.set(each, each === name ? [thread, ...others] : [...others, thread])
-      thread.known.add(each)
     }
   }
 }
 
-/** Returns the threads by the owners of their records. `ranked` has the versions, oldest first. */
-export function threadsOf(ranked: Iterable<readonly [Version, number]>): Map<string, Threads> {
-  const all = new Map<string, Threads>()
+/** A record in one version, and in the version before. */
+interface Step {
+  readonly record: AvroRecord
+  readonly rank: number
+  readonly before: Step | undefined
+}
+
+/**
+ * Returns the threads of each record. `ranked` has the versions, oldest first. Avro finds a record
+ * without its namespace and by its aliases, so several records can continue one.
+ */
+function follow(ranked: Iterable<readonly [Version, number]>): Threads[] {
+  const latest = new Map<string, Step[]>()
+  /** The steps that no later one continues, by the full names of their records. */
+  const ends = new Map<string, Step>()
   for (const [version, rank] of ranked) {
-    for (const { owners, fields } of recordsIn(version)) {
-      const threads = owners.flatMap((owner) => all.get(owner) ?? [])[0] ?? new Threads()
-      for (const owner of owners) all.set(owner, threads)
-      threads.add(fields, rank)
+    const records = recordsIn(version)
+    const names = new Set(records.map(({ name }) => name))
+    const steps = records.map((record): Step => {
+      const own = ends.get(record.name)
+      if (own !== undefined) return { record, rank, before: own }
+      const olds = record.owners.flatMap((owner) => latest.get(owner) ?? [])
+      const moved = olds.find(
+        (old) => ends.get(old.record.name) === old && !names.has(old.record.name),
+      )
+      if (moved !== undefined) ends.delete(moved.record.name)
+      return { record, rank, before: moved ?? olds[0] }
+    })
+    for (const { owners } of records) for (const owner of owners) latest.set(owner, [])
+    for (const step of steps) {
+      ends.set(step.record.name, step)
+      for (const owner of step.record.owners) latest.get(owner)?.push(step)
     }
   }
+  return [...ends.values()].map((end) => {
+    const [threads, steps] = [new Threads(), [] as Step[]]
+    for (let step: Step | undefined = end; step !== undefined; step = step.before) steps.push(step)
+    for (const { record, rank } of steps.reverse()) threads.add(record, rank)
+    return threads
+  })
+}
+
+/**
+ * Returns the threads of a subject's records. A version of rank 0 does not count. The broker's main
+ * thread asks after every conversion, so the result is kept.
+ */
+export function threadsOf(
+  versions: readonly Version[],
+  rankOf: (version: Version) => number,
+): readonly Threads[] {
+  const ranks = versions.map(rankOf).join()
+  const known = THREADS.get(versions)
+  if (known?.ranks === ranks) return known.all
+  const counted = versions.filter((one) => rankOf(one) > 0).sort((a, b) => a.version - b.version)
+  const all = follow(counted.map((one) => [one, rankOf(one)]))
+  THREADS.set(versions, { ranks, all })
   return all
 }

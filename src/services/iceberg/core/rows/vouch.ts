@@ -6,7 +6,7 @@
 import type { Columns, Identity, Proof } from '../format/columns.ts'
 import { hasOtherSchema, withStale, type Reason } from './history.ts'
 import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './identity.ts'
-import { recordsIn, threadsOf, type Thread, type Threads } from './threads.ts'
+import { recordsIn, threadsOf, type AvroRecord, type Thread, type Threads } from './threads.ts'
 import { hasAliases, type Subjects, type Version } from './versions.ts'
 
 /** An alias of an Avro field, in the first of consecutive versions that have it. */
@@ -20,11 +20,13 @@ interface Alias {
   readonly isRepeated: boolean
   /** Whether one of these versions is kept. */
   isKept: boolean
+  /** The records of these versions that have it. */
+  readonly records: AvroRecord[]
 }
 
-const renamesIn = (version: Version): Pick<Alias, 'from' | 'to' | 'owners'>[] =>
-  (hasAliases(version) ? recordsIn(version) : []).flatMap(({ owners, fields }) =>
-    fields.flatMap(([to, ...olds]) => olds.map((from) => ({ from, to, owners }))),
+const renamesIn = (version: Version): { from: string; to: string; record: AvroRecord }[] =>
+  (hasAliases(version) ? recordsIn(version) : []).flatMap((record) =>
+    record.fields.flatMap(([to, ...olds]) => olds.map((from) => ({ from, to, record }))),
   )
 
 /** Returns the aliases by their old names. Withdrawn versions do not count. */
@@ -39,14 +41,18 @@ function aliasesOf({ all, ancestors }: Subjects): Map<string, Alias[]> {
       // A schema that is registered again keeps its low rank.
       const place = { version: one.version, rank: own > lastRank ? own : lastRank + 0.5 }
       const present = new Map<string, Alias>()
-      for (const rename of renamesIn(one)) {
+      for (const { from, to, record } of renamesIn(one)) {
+        const rename = { from, to, owners: record.owners }
         const key = JSON.stringify(rename)
-        const alias = previous.get(key) ?? {
-          ...rename,
-          ...place,
-          isRepeated: seen.has(key),
-          isKept: false,
-        }
+        const alias = present.get(key) ??
+          previous.get(key) ?? {
+            ...rename,
+            ...place,
+            isRepeated: seen.has(key),
+            isKept: false,
+            records: [],
+          }
+        alias.records.push(record)
         alias.isKept ||= standing === 'kept'
         present.set(key, alias)
         aliases.add(alias)
@@ -80,9 +86,16 @@ function withDoubts(
 /** Yields each of `filled` that an alias makes one with another of `fields`, and that one. */
 function* links(
   aliases: ReadonlyMap<string, readonly Alias[]>,
+  all: readonly Threads[],
   fields: readonly Identity[],
   filled = fields,
 ): Generator<[Identity, string]> {
+  const held = recordsOf(all, fields)
+  const isOfNamesake = ({ records }: Alias, field: Identity): boolean => {
+    const hasAlias = (threads: Threads): boolean => records.some((one) => threads.records.has(one))
+    const holders = held.flatMap(([threads, own]) => (own.includes(field) ? threads : []))
+    return holders.length > 0 && !holders.some(hasAlias) && all.some(hasAlias)
+  }
   for (const field of filled.filter(({ firstId, isStranded }) => firstId > 0 && !isStranded)) {
     const names = new Set([field.name, ...field.former.map(([name]) => name)])
     for (const from of names) {
@@ -90,6 +103,7 @@ function* links(
         const { to, rank, version, isKept, isRepeated } = alias
         const isBefore = (isKept ? field.firstId : field.lastId) < rank
         if (!isBefore || !concerns(alias, field) || hasHad(field, to)) continue
+        if (isOfNamesake(alias, field)) continue
         const heirs = fields.filter((one) => concerns(alias, one) && hasHad(one, to))
         const isApplied = (one: Identity): boolean =>
           wasCalled(one, from) && (one.firstId < rank || field.firstId >= (endOf(one, from) ?? 0))
@@ -106,31 +120,77 @@ function* links(
 }
 
 /** Returns the threads of the subjects that have aliases. Withdrawn versions do not count. */
-function threadsIn({ all, ancestors }: Subjects): [owner: string, Threads][] {
-  const ranked = (version: Version): [Version, number][] => {
-    const { rank = 0, standing } = ancestors.get(version.id ?? 0) ?? {}
-    return standing === 'withdrawn' || rank === 0 ? [] : [[version, rank]]
+function threadsIn({ all, ancestors }: Subjects): Threads[] {
+  const rankOf = ({ id = 0 }: Version): number => {
+    const { rank = 0, standing } = ancestors.get(id) ?? {}
+    return standing === 'withdrawn' ? 0 : rank
   }
-  return all
-    .filter((versions) => versions.some(hasAliases))
-    .map((versions) => versions.toSorted((a, b) => a.version - b.version))
-    .flatMap((versions) => [...threadsOf(versions.flatMap(ranked))])
+  return all.flatMap((versions) => (versions.some(hasAliases) ? threadsOf(versions, rankOf) : []))
+}
+
+/**
+ * Returns the records that a struct holds, each with its fields. A nested field knows no namespace,
+ * so a record that has exactly the struct's newest fields rules out its namesakes.
+ */
+function recordsOf(all: readonly Threads[], fields: readonly Identity[]): [Threads, Identity[]][] {
+  const owners = [...new Set(fields.flatMap((field) => field.owners))]
+  const held = all
+    .filter((threads) => owners.some((owner) => threads.owners.has(owner)))
+    .map((threads): [Threads, Identity[]] => [
+      threads,
+      fields.filter(
+        ({ owners, records }) =>
+          owners.some((owner) => threads.owners.has(owner)) &&
+          (records?.some((name) => threads.names.has(name)) ?? true),
+      ),
+    ])
+  const newest = (own: Identity[]): number => Math.max(...own.map(({ lastId }) => lastId))
+  const exact = held.filter(([threads, own]) => {
+    const rank = newest(own)
+    const names = new Set(own.flatMap(({ name, lastId }) => (lastId === rank ? name : [])))
+    const declared = threads.ranks.get(rank)?.fields
+    return declared?.length === names.size && declared.every(([name]) => names.has(name))
+  })
+  // The newest fields tell nothing about a record that their version lacks.
+  const isRuledOut = ([threads, own]: [Threads, Identity[]]): boolean =>
+    exact.some(([, others]) => own.every((field) => others.includes(field))) &&
+    threads.ranks.has(newest(own))
+  return held.filter((one) => exact.includes(one) || !isRuledOut(one))
 }
 
 /** Yields the fields that are not one thread of a record, and those that share one. */
-function* tangles(threads: Threads, fields: readonly Identity[]): Generator<[Identity, string]> {
+function* tangles(
+  threads: Threads,
+  fields: readonly Identity[],
+  lines: readonly ReadonlySet<number>[],
+): Generator<[Identity, string]> {
   const holders = new Map<Thread, Identity>()
   for (const field of fields) {
-    const { name, former, firstId, lastId } = field
+    const { name, former, lastId } = field
     const names = [name, ...former.map(([old]) => old)].filter((one) => threads.of(one).length > 0)
     const all = names.flatMap((one) => threads.of(one))
     const isAt = (thread: Thread, rank: number): boolean =>
       names.includes(thread.names.get(rank) ?? '')
+    // If the field's first version is gone, the next one that has the field stands for it.
+    const isGone =
+      !threads.ranks.has(field.firstId) &&
+      lines.some((line) => line.has(field.firstId) && line.has(lastId))
+    const isNext = (rank: number): boolean =>
+      rank > field.firstId && rank <= lastId && all.some((one) => isAt(one, rank))
+    const firstId = isGone ? ([...threads.ranks.keys()].find(isNext) ?? 0) : field.firstId
     // The subject may lack these schemas.
     if (![firstId, lastId].every((rank) => all.some((one) => isAt(one, rank)))) continue
-    const own = all.find(
+    // It may also lack the only version with a rename. The standing of that version then decides.
+    const isUnseen = ([from, to, low]: Proof): boolean =>
+      low > 0 &&
+      !threads.ranks.has(low) &&
+      !field.owners.includes(from) &&
+      !threads.of(to).some(({ known }) => known.has(from))
+    if (proofsOf(field).some(isUnseen)) continue
+    const path = all.find(
       (one) => isAt(one, firstId) && isAt(one, lastId) && names.every((n) => one.known.has(n)),
     )
+    const own = path && (all.find((one) => one.joined.includes(path) && isAt(one, lastId)) ?? path)
     const other = own && holders.get(own)
     if (own === undefined) {
       const shared = names.find((one) => threads.of(one).length > 1) ?? name
@@ -207,13 +267,8 @@ export function vouched(columns: Columns, subjects: Subjects): Columns {
     return names ? `has values that were written as ${names}, ${UNCONFIRMED}` : undefined
   }
   const next = withDoubts(columns, (fields) => {
-    const tangled = threads.flatMap(([owner, own]) => [
-      ...tangles(
-        own,
-        fields.filter(({ owners }) => owners.includes(owner)),
-      ),
-    ])
-    const others = new Map([...tangled, ...links(aliases, fields), ...shifts(fields)])
+    const tangled = recordsOf(threads, fields).flatMap((record) => [...tangles(...record, lines)])
+    const others = new Map([...tangled, ...links(aliases, threads, fields), ...shifts(fields)])
     return new Map(fields.map((field) => [field, doubtOf(field) ?? others.get(field)]))
   })
   return withStale(next, [...stale])
@@ -224,10 +279,10 @@ export const UNCONFIRMED = 'and the registry cannot confirm that rename'
 
 /** Adds the doubts about the empty fields that `columns` has beyond those of `filled`. */
 export function withLinks(columns: Columns, filled: Columns, subjects: Subjects): Columns {
-  const aliases = aliasesOf(subjects)
+  const [aliases, threads] = [aliasesOf(subjects), threadsIn(subjects)]
   const isFilled = (field: Identity): boolean => (field.columns[0]?.id ?? 0) <= filled.lastId
   return withDoubts(columns, (fields) => {
-    const found = new Map(links(aliases, fields, fields.filter(isFilled)))
+    const found = new Map(links(aliases, threads, fields, fields.filter(isFilled)))
     return new Map(fields.map((field) => [field, isFilled(field) ? field.doubt : found.get(field)]))
   })
 }
