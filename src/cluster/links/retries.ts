@@ -34,16 +34,21 @@ export function writeGeneration(image: ClusterImage, topic: string): number {
   return (role?.generation ?? 0) + Number(isCopy(role))
 }
 
-/** Whether a reversal may have truncated this cluster's write of that generation. */
-export function mayBeTruncated(
-  image: ClusterImage,
-  write: { readonly topic: string; readonly partition: number; readonly generation: number },
-  finalizesFeatures: boolean,
-): boolean {
+interface Write {
+  readonly topic: string
+  readonly partition: number
+  readonly baseOffset: number
+  readonly generation: number
+}
+
+/** Whether a reversal may have truncated this cluster's write. No level or setting changes that. */
+export function mayBeTruncated(image: ClusterImage, write: Write): boolean {
   const id = image.topicByName(write.topic)?.id ?? ''
   const role = roleOf(image, id)
-  // Commit 72061b47 gave its writes no generation.
-  if (role === undefined || retryIdOf(image, role, finalizesFeatures) === undefined) return false
-  if (write.generation >= role.generation) return false
+  if (role === undefined || write.generation >= role.generation) return false
+  // Commit 72061b47 gives its writes no generation, and may still write to a topic that was
+  // promoted without a retry id. There the offset tells, unless that commit has run the link.
+  const begin = role.sourceRetryId === undefined ? 0 : (role.parting?.nexts[write.partition] ?? 0)
+  if (inheritedRetryId(role) === undefined && write.baseOffset >= begin) return false
   return role.originalId !== id || rewindsOf(image, id, write.partition).length > 0
 }

@@ -4,6 +4,7 @@ import { GATEWAY_LIMITS, createGateway } from '../../../edge/gateway.ts'
 import { standaloneDeps } from '../../../edge/standalone-gateway.ts'
 import { must } from '../../../src/base/assert.ts'
 import { OperatingError } from '../../../src/base/errors.ts'
+import { mayBeTruncated } from '../../../src/cluster/links/retries.ts'
 import { buildBatch } from '../../../src/record/builder.ts'
 import { Operation } from '../../../src/security/acl/acl.ts'
 import { asIn } from '../../../src/services/links/core/plan.ts'
@@ -353,6 +354,31 @@ test('Single brokers that are held back keep those ids too, and warn', () =>
     expect(warnings).toMatch(/HTTP transactions.*version 5.*orders/)
     expect(await retryId()).toBeUndefined()
   }))
+
+test.for([false, true])(
+  'A lost transaction is no duplicate on a broker that is held back. Released: %s',
+  (isReleased) =>
+    regions(HELD_BACK, async (east, west) => {
+      await east.client.createTopic('orders')
+      await transact(east, 'kept')
+      await link(west, east)
+      sever(east, west)
+      await transact(east, 'cut')
+      await end(west, 'failover')
+      await reverse(east, west)
+      expect.soft(await transact(east, 'cut')).toMatch(/^403 /)
+      await end(east, 'promote')
+      if (isReleased) east.machine(1).settings['auto.feature.upgrade.enable'] = 'true'
+      await restart(east)
+      expect.soft(await transact(east, 'cut')).toMatch(NEW)
+      for (const value of ['kept', 'cut']) expect(await transact(east, value)).toMatch(DUPLICATE)
+      expect(await values(east)).toEqual(['kept', 'cut'])
+      // After a rollback, the previous release writes receipts without a generation.
+      const [topic, baseOffset] = ['orders', 2 ** 40]
+      const write = { topic, partition: 0, baseOffset, generation: 0 }
+      expect(mayBeTruncated(brokerOf(east).member.image(), write)).toBe(false)
+    }),
+)
 
 test('A restore keeps the keys of a promoted topic', () =>
   regions(SMALL, async (east, west) => {

@@ -19,8 +19,8 @@ const receiptOf = (n: number): Receipt => ({
 test(
   'the oldest receipts are evicted, and a new leader keeps the same ones',
   world({ brokers: 1 }, async ({ topic }, cluster) => {
-    const { log, member, settings } = cluster.machine(1).broker
-    const deps = { log, member, settings, ports: TOOLS } as unknown as TransactionDeps
+    const { log, member } = cluster.machine(1).broker
+    const deps = { log, member, ports: TOOLS } as unknown as TransactionDeps
     const target = { topicId: topic.topicId, partition: 0 }
     const first = new Receipts(deps, target)
     expect(await first.find('0')).toBeNull()

@@ -131,7 +131,7 @@ async function readPage(deps: LinkDeps, request: ReceiptsRequest): Promise<Page>
   const take = (batch: Uint8Array): void => {
     bytes += batch.length
     for (const { key, value } of readBatch(batch, 0, source)) {
-      const receipt = key && value && receiptOf(deps, utf8.decode(value))
+      const receipt = key && value && receiptOf(deps.member.image(), utf8.decode(value))
       if (key && receipt) receipts.push({ ...receipt, key: utf8.decode(key) })
     }
   }

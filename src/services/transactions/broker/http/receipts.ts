@@ -14,6 +14,7 @@ import { ErrorCode } from '../../../../base/error-codes.ts'
 import { KafkaError } from '../../../../base/errors.ts'
 import { MiB } from '../../../../base/units.ts'
 import type { Target } from '../../../../broker/cluster-log/partition-lookup.ts'
+import type { ClusterImage } from '../../../../cluster/image.ts'
 import { mayBeTruncated, writeGeneration } from '../../../../cluster/links/retries.ts'
 import { DECOMPRESSED_MAX } from '../../../../log/compaction/filter.ts'
 import { UNCOMMITTED, type Place } from '../../../../ports/upstream.ts'
@@ -61,15 +62,11 @@ const textOf = ({ digest, ranges }: Receipt): string =>
   ])
 
 /** Decodes the value of a receipt's record, without its generations. Returns null if it is void. */
-export function receiptOf(
-  { member, settings }: Pick<TransactionDeps, 'member' | 'settings'>,
-  text: string,
-): Receipt | null {
-  const [image, { finalizesFeatures }] = [member.image(), settings.broker]
+export function receiptOf(image: ClusterImage, text: string): Receipt | null {
   const [digest, ...stored] = JSON.parse(text) as Stored
   const ranges: PlacedRange[] = []
   for (const [topic, partition, baseOffset, endOffset, generation = 0] of stored) {
-    if (mayBeTruncated(image, { topic, partition, generation }, finalizesFeatures)) return null
+    if (mayBeTruncated(image, { topic, partition, baseOffset, generation })) return null
     ranges.push({ topic, partition, baseOffset, endOffset })
   }
   return { digest, ranges }
@@ -90,7 +87,7 @@ export const recordOf = (key: string, receipt: Receipt, timestampMs: number): Ne
 
 /** The receipts of one partition, during one leader epoch. */
 export class Receipts {
-  readonly #deps: Pick<TransactionDeps, 'log' | 'member' | 'ports' | 'settings'>
+  readonly #deps: Pick<TransactionDeps, 'log' | 'member' | 'ports'>
   readonly #target: Target
   /** Values by key. A lookup does not renew one, so memory holds the newest. */
   readonly #texts = new Cache<string, string>({
@@ -101,10 +98,7 @@ export class Receipts {
   readonly #unread = [{ from: 0, to: Infinity }]
   #reading: Promise<void> | null = null
 
-  constructor(
-    deps: Pick<TransactionDeps, 'log' | 'member' | 'ports' | 'settings'>,
-    target: Target,
-  ) {
+  constructor(deps: Pick<TransactionDeps, 'log' | 'member' | 'ports'>, target: Target) {
     this.#deps = deps
     this.#target = target
   }
@@ -156,7 +150,7 @@ export class Receipts {
 
   #peek(key: string): Receipt | null {
     const text = this.#texts.peek(key)
-    return text === undefined ? null : receiptOf(this.#deps, text)
+    return text === undefined ? null : receiptOf(this.#deps.member.image(), text)
   }
 
   /** Whether memory has exactly this receipt. */
