@@ -6,6 +6,9 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { PlatformFile } from '../../src/platform/disk-file.ts'
 import { RUNTIME } from '../../src/platform/process/runtime.ts'
+import { ThreadPool } from '../../src/platform/process/threads.ts'
+import { startThread } from '../../src/platform/tables/thread.ts'
+import type { Clock } from '../../src/ports/clock.ts'
 
 function open(path: string): { fd: number; file: PlatformFile } {
   const fd = fs.openSync(path, 'w+')
@@ -42,6 +45,16 @@ assert.deepEqual([...bytes], [2, 1, 2, 3])
 
 await assert.rejects(unsyncable.sync(), { kind: 'broken' })
 assert.throws(() => unsyncable.writeNow(0, [bytes]), { kind: 'broken' })
+
+// A thread that cannot start must not end the process.
+if (RUNTIME === 'deno') {
+  const entry = new URL('../../src/broker/append/thread.ts', import.meta.url)
+  const plan = { name: 'pool', entry, options: null, telemetry: { log: () => undefined } }
+  const clock = { monotonicMs: () => 0 } as Clock
+  assert.equal(await new ThreadPool({ ...plan, clock }).run([], []), null)
+  const cause = await new Promise((resolve) => startThread(plan, () => undefined, resolve))
+  assert.match(String(cause), /too few file descriptors/)
+}
 
 for (const taken of greedy) fs.closeSync(taken)
 stdout.write('ok\n')

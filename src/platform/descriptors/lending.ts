@@ -7,7 +7,7 @@
 import * as fs from 'node:fs'
 import { asError } from '../../base/errors.ts'
 import { RUNTIME } from '../process/runtime.ts'
-import { hasFreeDescriptor } from './reserve.ts'
+import { hasFreeDescriptors } from './reserve.ts'
 
 const LENT_RETRY_MS = 1
 
@@ -37,7 +37,7 @@ function whenHere<T>(call: (done: Done<T>) => void, done: Done<T>): void {
 /** Runs `call`, or its synchronous equivalent if Deno would lend the file. */
 function unlent<T>(call: (done: Done<T>) => void, callSync: () => T, done: Done<T>): void {
   whenHere<T>((end) => {
-    if (hasFreeDescriptor()) return call(end)
+    if (hasFreeDescriptors(1)) return call(end)
     let result: T
     try {
       result = callSync()

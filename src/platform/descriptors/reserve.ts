@@ -44,13 +44,16 @@ export function reserveDescriptors(count: number): () => void {
 /** Whether the process or the system has no descriptor left. */
 const isExhausted = (error: unknown): boolean => /^EN?M?FILE$/.test(errnoOf(error))
 
-/** Whether a descriptor is free now. Another thread may take it at any time. */
-export function hasFreeDescriptor(): boolean {
+/** Whether `count` descriptors are free now. Another thread may take them at any time. */
+export function hasFreeDescriptors(count: number): boolean {
+  const taken: number[] = []
   try {
-    fs.closeSync(fs.openSync(SPARE_PATH, 'r'))
+    while (taken.length < count) taken.push(fs.openSync(SPARE_PATH, 'r'))
     return true
   } catch (error) {
     return !isExhausted(error)
+  } finally {
+    for (const fd of taken) fs.closeSync(fd)
   }
 }
 

@@ -5,11 +5,12 @@
 // thread that dies or cannot start returns its jobs, and no other one starts during a backoff.
 import { Buffer } from 'node:buffer'
 import { availableParallelism, getPriority, setPriority } from 'node:os'
-import { Worker, parentPort } from 'node:worker_threads'
+import { parentPort, type Worker } from 'node:worker_threads'
 import { must } from '../../base/assert.ts'
 import { MiB } from '../../base/units.ts'
 import type { Cancel, Clock } from '../../ports/clock.ts'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { startWorker } from '../descriptors/worker.ts'
 
 /** The limits of a pool. */
 export const THREAD_LIMITS = {
@@ -117,7 +118,7 @@ export class ThreadPool<Job, Result> {
   #start(): Thread<Result> {
     const { name, entry, clock, isOnlyWay = false } = this.#deps
     const resourceLimits = isOnlyWay ? {} : { maxYoungGenerationSizeMb: NURSERY_MIB }
-    const worker = new Worker(entry, { name, resourceLimits })
+    const worker = startWorker(entry, { name, resourceLimits })
     const thread: Thread<Result> = { worker, jobs: [], queuedBytes: 0, cancelIdle: null }
     const died = (cause: unknown): void => {
       if (!this.#threads.has(thread)) return

@@ -1,6 +1,7 @@
 // The two ends of the thread that holds the indexes of tables. It knows nothing of their messages.
-import { Worker, parentPort, workerData } from 'node:worker_threads'
+import { parentPort, workerData, type Worker } from 'node:worker_threads'
 import type { Telemetry } from '../../ports/telemetry.ts'
+import { startWorker } from '../descriptors/worker.ts'
 import { saveCompiledCode } from '../process/compile-cache.ts'
 
 /** Rows live for one call, so a small young generation frees them early. */
@@ -15,30 +16,35 @@ export interface ThreadPlan {
   readonly telemetry: Pick<Telemetry, 'log'>
 }
 
-/** Starts a thread. If it ends before `close`, `onDeath` is called once, after it has exited. */
+/** Starts a thread. `onDeath` is called once if it cannot start, or has exited before `close`. */
 export function startThread<Sent, Received>(
   { entry, options, telemetry }: ThreadPlan,
   onMessage: (message: Received) => void,
   onDeath: (cause: unknown) => void,
 ): { post: Post<Sent>; close(): Promise<unknown> } {
   const resourceLimits = { maxYoungGenerationSizeMb: NURSERY_MIB }
-  const worker = new Worker(entry, { name: 'tables', workerData: options, resourceLimits })
+  let worker: Worker | undefined
   let isClosed = false
-  let cause: unknown = null
-  worker.on('message', (message: Received) => isClosed || onMessage(message))
-  worker.on('error', (error: unknown) => (cause = error))
-  worker.on('exit', (code) => {
+  const died = (cause: unknown): void => {
     if (isClosed) return
     isClosed = true
-    cause ??= `The thread exited with code ${code}`
     telemetry.log('error', 'worker thread failed', { thread: 'tables', error: String(cause) })
     onDeath(cause)
-  })
+  }
+  try {
+    let cause: unknown = null
+    worker = startWorker(entry, { name: 'tables', workerData: options, resourceLimits })
+    worker.on('message', (message: Received) => isClosed || onMessage(message))
+    worker.on('error', (error: unknown) => (cause = error))
+    worker.on('exit', (code) => died(cause ?? `The thread exited with code ${code}`))
+  } catch (error) {
+    queueMicrotask(() => died(error))
+  }
   return {
-    post: (message, transfer) => worker.postMessage(message, transfer),
-    close() {
+    post: (message, transfer) => worker?.postMessage(message, transfer),
+    async close() {
       isClosed = true
-      return worker.terminate()
+      return worker?.terminate()
     },
   }
 }
