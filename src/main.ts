@@ -290,14 +290,18 @@ function tableEngine(
   }
 }
 
-/** Creates the port for users' URLs. Its code loads at the first call. */
+/** Creates the port for users' URLs. Its code loads at a call, and again if that fails. */
 function outbound(clock: Clock, cleanups: Cleanup[]): Outbound {
   let client: Promise<OutboundClient> | undefined
   const open = (): Promise<OutboundClient> =>
     (client ??= import('./platform/outbound/client.ts').then(
       ({ OutboundClient }) => new OutboundClient(clock),
+      (error: unknown) => {
+        client = undefined
+        throw new OperatingError('retry', `Cannot load the HTTP client: ${String(error)}`, error)
+      },
     ))
-  cleanups.push(async () => (await client)?.close())
+  cleanups.push(async () => (await client?.catch(() => undefined))?.close())
   return {
     resolve: async (name) => (await open()).resolve(name),
     post: async (request, signal) => (await open()).post(request, signal),

@@ -18,7 +18,7 @@ const code = lazy(() => import('./receiver.ts'))
 /** Serves the two APIs of client metrics. */
 export class ClientMetrics {
   readonly #deps: ReceiverDeps
-  #receiver: Promise<Receiver> | undefined
+  #receiver: Receiver | undefined
 
   constructor(deps: ReceiverDeps) {
     this.#deps = deps
@@ -38,6 +38,6 @@ export class ClientMetrics {
 
   #load(): Promise<Receiver> | undefined {
     if (scopedNames(this.#deps.image(), 'client-metrics').length === 0) return undefined
-    return (this.#receiver ??= code().then(({ Receiver }) => new Receiver(this.#deps)))
+    return code().then(({ Receiver }) => (this.#receiver ??= new Receiver(this.#deps)))
   }
 }

@@ -22,10 +22,11 @@ export const consumerGroupHeartbeatApi: Api = defineApi({
   response: consumerGroupHeartbeatResponse,
   access: onGroup(Operation.READ, (_, denial) => denial),
   handler(deps) {
-    let handler: Promise<ReturnType<typeof heartbeatHandler>> | undefined
+    let handler: ReturnType<typeof heartbeatHandler> | undefined
     return async (request, context) => {
-      handler ??= code().then((loaded) => loaded.heartbeatHandler(deps))
-      return (await handler)(request, context)
+      const loaded = await code()
+      handler ??= loaded.heartbeatHandler(deps)
+      return handler(request, context)
     }
   },
 })
