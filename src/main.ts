@@ -58,6 +58,7 @@ import {
   smallLimitWarning,
 } from './platform/descriptors/limit.ts'
 import { reserveDescriptors } from './platform/descriptors/reserve.ts'
+import { checkThreadRoom } from './platform/descriptors/worker.ts'
 import { openDisk } from './platform/disk.ts'
 import { createHashing } from './platform/hashing.ts'
 import { HTTP_LIMITS } from './platform/http/limits.ts'
@@ -556,9 +557,11 @@ async function openStores(
   const stores: NamedStore[] = []
   const urgent = new StoreThread({ isUrgent: true })
   const openCloud = async (url: string): Promise<ObjectStore> =>
-    withUrgentKeys(await thread.open(url, environment), PACKS_PREFIX, () =>
-      urgent.open(url, environment),
-    )
+    withUrgentKeys(await thread.open(url, environment), PACKS_PREFIX, async () => {
+      // This thread starts with the first pack, and its failure would end the process.
+      if (!urgent.isRunning) checkThreadRoom()
+      return urgent.open(url, environment)
+    })
   for (const { name, url } of [main, ...values.mirrors]) {
     const isLocal = /^(file|memory):/.test(url)
     stores.push({

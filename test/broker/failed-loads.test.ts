@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { ErrorCode } from '../../src/base/error-codes.ts'
 import { operation } from '../../src/kafka-connection/dialer.ts'
@@ -11,6 +12,7 @@ import { Client } from '../../src/manage/client/client.ts'
 import * as m44 from '../../src/wire/messages/44-incremental-alter-configs.ts'
 import * as m68 from '../../src/wire/messages/68-consumer-group-heartbeat.ts'
 import * as m71 from '../../src/wire/messages/71-get-telemetry-subscriptions.ts'
+import { startFakeS3Server } from '../stores/fake-s3.ts'
 import { startProcess, type BrokerProcess } from '../support/broker-process.ts'
 import { testFolder } from '../support/scratch.ts'
 
@@ -21,11 +23,12 @@ const PATIENCE = { timeout: 30_000 }
 let broker: BrokerProcess
 let client: Client
 
+function limit(files: number): void {
+  execFileSync('prlimit', ['--pid', String(broker.child.pid), `--nofile=${files}:`])
+}
+
 /** Leaves the broker no free descriptor from the start of `use` until it has missed `file`. */
 async function withoutDescriptors(file: string, use: () => Promise<unknown>): Promise<void> {
-  const pid = String(broker.child.pid)
-  const limit = (count: number): unknown =>
-    execFileSync('prlimit', ['--pid', pid, `--nofile=${count}:`])
   limit(STANDARD_STREAMS)
   let reply: unknown
   const using = use().then((value) => (reply = value), String)
@@ -87,3 +90,28 @@ describe.runIf(process.platform === 'linux')('After a shortage of descriptors', 
     expect(received).toBe(1)
   })
 })
+
+test.runIf(process.platform === 'linux').for(['node', 'deno'])(
+  'A broker on %s survives its first diskless write to a cloud without a descriptor',
+  async (runtime) => {
+    const server = await startFakeS3Server()
+    onTestFinished(() => server.stop())
+    const env = { ...server.environment, STRATALOG_RUNTIME: runtime }
+    const flags = ['--store', server.url]
+    broker = await startProcess(join(testFolder(), 'data'), { files: FILES, env, flags })
+    onTestFinished(async () => void (await broker.end('SIGKILL')))
+    for (const topic of ['plain', 'logs']) await send('PUT', `topics/${topic}`, { partitions: 1 })
+    await send('POST', 'admin/topics/logs/settings', { settings: { 'storage.mode': 'bucket' } })
+    const write = (topic = 'logs'): Promise<string> =>
+      send('POST', `topics/${topic}/records`, { value: 'a' }).catch(String)
+    await write('plain')
+    await sleep(2_000)
+    limit(STANDARD_STREAMS)
+    const writing = write()
+    await sleep(2_000)
+    expect(broker.child.exitCode, broker.said()).toBeNull()
+    limit(FILES)
+    await writing
+    await expect.poll(() => write(), PATIENCE).toContain('baseOffset')
+  },
+)

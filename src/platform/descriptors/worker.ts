@@ -8,9 +8,14 @@ import { hasFreeDescriptors } from './reserve.ts'
 /** A thread of Deno needs about six, and others may start at the same time. */
 const START_DESCRIPTORS = 16
 
+/** Throws `retry` if a new thread might lack descriptors. */
+export function checkThreadRoom(): void {
+  if (!hasFreeDescriptors(START_DESCRIPTORS))
+    throw new OperatingError('retry', 'Cannot start a thread: too few file descriptors are free')
+}
+
 /** Starts a thread. Throws `retry` if that could end the process. */
 export function startWorker(entry: URL, options: WorkerOptions): Worker {
-  if (RUNTIME === 'deno' && !hasFreeDescriptors(START_DESCRIPTORS))
-    throw new OperatingError('retry', 'Cannot start a thread: too few file descriptors are free')
+  if (RUNTIME === 'deno') checkThreadRoom()
   return new Worker(entry, options)
 }
