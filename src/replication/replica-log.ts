@@ -63,8 +63,10 @@ export class ReplicaLog implements CoreLog {
   reportedHighWatermark = 0
   /** The leader's last `begin`, if the log may start from the archive. */
   begin: Begin | null = null
-  /** The local start offset in the last `begin`. Its sender cannot supply earlier records. */
-  senderStart = 0
+  /** The last `begin` of any replica. A truncation that is not a loss follows it directly. */
+  sender: Begin | null = null
+  /** Set if a truncation has ended where the purge rule forbids the sender to continue. */
+  #missesPurged = false
   #seeding: AbortController | null = null
   readonly #host: ReplicaHost
   readonly #view: PartitionView
@@ -118,6 +120,10 @@ export class ReplicaLog implements CoreLog {
   /** DeleteRecords can end inside a batch. If a crash takes that batch, the log ends there. */
   get endsInsideBatch(): boolean {
     return this.#splitAt === this.end
+  }
+
+  get needsBaseline(): boolean {
+    return this.isIncomplete && this.#missesPurged
   }
 
   get purgedTo(): number {
@@ -307,7 +313,7 @@ export class ReplicaLog implements CoreLog {
   }
 
   markWhole(): void {
-    this.isIncomplete = false
+    this.isIncomplete = this.#missesPurged = false
     this.#host.incomplete.delete(this.#log.identity)
   }
 
@@ -321,7 +327,8 @@ export class ReplicaLog implements CoreLog {
       metrics.losses.value++
       telemetry.log('warn', 'a replica discards acknowledged records', fields)
     }
-    const { senderStart } = this
+    const sender = isLoss ? null : this.sender
+    const senderStart = sender?.localStart ?? 0
     this.#rewrite(async () => {
       const end = await this.#beforeDamage({ end: wanted, senderStart })
       if (isLoss || end < wanted) await this.#markIncomplete()
@@ -329,6 +336,8 @@ export class ReplicaLog implements CoreLog {
       if (end < this.#log.localStart)
         await this.#reset({ logStart: 0, base: 0, lineage: [], producers: null })
       else await this.#log.truncate(offset(end), leaderEpoch(lastEpoch))
+      // The core has checked the rule only for the end that it wanted.
+      this.#missesPurged = sender !== null && !mayContinue(this, sender, this.end)
     })
   }
 
@@ -456,6 +465,7 @@ export class ReplicaLog implements CoreLog {
   #rewrite(change: () => Promise<void>): void {
     this.reportedHighWatermark = 0
     this.#firstBatch = this.#spanning = null
+    this.#missesPurged = false
     this.#wantedLogStart = 0
     this.#wantedLocalStart = 0
     this.#owner.supervise((this.#trimming ?? Promise.resolve()).then(change, change))

@@ -197,7 +197,7 @@ export class Replica implements ConnectedEndpoint, LogListener {
     if (message.kind === 'begin' && message.epoch === this.placement.epoch) {
       const maySeed = from === this.placement.leader && isSeeded(this.log.settings)
       this.#replicaLog.begin = maySeed ? message : null
-      this.#replicaLog.senderStart = message.localStart
+      this.#replicaLog.sender = message
     }
     if (message.kind === 'ack' || message.kind === 'promised')
       this.#setDamaged(from, message.isDamaged === true)

@@ -242,6 +242,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'damage.from < end',
     'false',
   ),
+  'short-truncation-skips-purge-rule': truncation(
+    'does not keep the deleted key',
+    'replication/replica-log',
+    'sender !== null && !mayContinue(this, sender, this.end)',
+    'false',
+  ),
   'recovery-seals-without-archived-producers': repaired(
     'The archived producers outlive',
     'log/recovery/open-partition',

@@ -4,10 +4,12 @@ import { describe, expect, test, vi } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { offset } from '../../src/base/units.ts'
 import { withEncryptedFixtures } from '../log/encrypted/support.ts'
+import { alter } from '../simulator/directed/support.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
 import { damageOf, fill, healed, logOf, pathOf, range, valueOf } from './segment-damage.ts'
 import { flip, settings } from './segment-damage.ts'
+import { COMPACTED } from './transactions/model.ts'
 
 const SHARED = 5
 
@@ -132,5 +134,27 @@ test(
     const log = logOf(it, 1)
     await expect(log.truncate(offset(15), log.epoch)).rejects.toMatchObject({ kind: 'corrupt' })
     expect(log.nextOffset).toBe(26)
+  }),
+)
+
+test(
+  'A follower that truncates before a missing tombstone does not keep the deleted key',
+  scenario({ settings: { 'log.cleaner.backoff.ms': '300' } }, async (it, cluster) => {
+    await it.produce('deleted')
+    logOf(it, 1).roll()
+    const tombstone = { key: 'deleted', value: 'tombstone', isTombstone: true }
+    await cluster.client.produce(it.topic, encodeBatch([tombstone], cluster.clock.wallMs()))
+    await diverge(it)
+    const path = pathOf(it, 1, 1)
+    await cluster.machine(1).stop()
+    await alter(cluster, it.topic.name, { ...COMPACTED, 'segment.ms': '300' })
+    for (let i = 0; i < 20; i++) await it.produce('other').then(() => cluster.sleep(400))
+    expect(logOf(it, it.metadata.leader).purgeOffset.value).toBe(2)
+    cluster.machine(1).files.remove(path)
+    cluster.heal()
+    await cluster.machine(1).start()
+    await it.caughtUp(1)
+    await it.moveTo([1])
+    expect(await it.values()).not.toContain('deleted')
   }),
 )

@@ -8,7 +8,15 @@ import { assert } from '../../base/assert.ts'
 import { comparePositions } from './history.ts'
 import type { Message, Promised } from './messages.ts'
 import { advance } from './quorum.ts'
-import { acknowledge, onBegin, onEntry, onReset, promiseOf, startFlowing } from './receiver.ts'
+import {
+  acknowledge,
+  askForBaseline,
+  onBegin,
+  onEntry,
+  onReset,
+  promiseOf,
+  startFlowing,
+} from './receiver.ts'
 import { beginStream, endStream, onAck, onAt, onBehind } from './sender.ts'
 import type { Assignment, Core } from './state.ts'
 import { hasStarted, streamTo } from './state.ts'
@@ -177,6 +185,7 @@ export function resume(core: Core, hasSucceeded: boolean): void {
   state.highWatermark = Math.min(Math.max(state.highWatermark, core.log.localStart), core.log.end)
   if (hasSucceeded && lead?.stage === 'preparing') return startEpoch(core, lead)
   if (!hasSucceeded || inbound === null) return restart(core)
+  if (core.log.needsBaseline === true) return askForBaseline(core, inbound)
   startFlowing(core, inbound)
   if (lead !== null) finishCopy(core, lead)
 }

@@ -31,12 +31,9 @@ export function onBegin(core: Core, from: number, message: Begin): void {
   // The leader has finished copying from this replica.
   state.streams = []
   const common = usablePrefix(core, message)
-  if (common === null) {
-    inbound.stage = 'behind'
-    core.send(from, { kind: 'behind', epoch: message.epoch, hasArchive: log.hasArchive })
-  } else if (comparePositions(common, log) === 0) {
-    startFlowing(core, inbound)
-  } else {
+  if (common === null) askForBaseline(core, inbound)
+  else if (comparePositions(common, log) === 0) startFlowing(core, inbound)
+  else {
     // The high watermark is above the common prefix only after an accepted loss.
     state.highWatermark = Math.min(state.highWatermark, common.end)
     state.isBusy = true
@@ -44,9 +41,16 @@ export function onBegin(core: Core, from: number, message: Begin): void {
   }
 }
 
+/** Tells the sender that it cannot continue this log. */
+export function askForBaseline(core: Core, inbound: Inbound): void {
+  const { epoch } = core.state.assignment
+  inbound.stage = 'behind'
+  core.send(inbound.from, { kind: 'behind', epoch, hasArchive: core.log.hasArchive })
+}
+
 /** The position from which the sender can continue this log, or null. */
 function usablePrefix({ log }: Core, message: Begin): Position | null {
-  if (log.endsInsideBatch === true) return null
+  if (log.endsInsideBatch === true || log.needsBaseline === true) return null
   const isNewPartition = message.end === 0 && message.lineage.length === 1
   if (isNewPartition && log.lastEpoch < 0 && log.end === 0) return { lastEpoch: -1, end: 0 }
   const common = commonPrefix({ lineage: log.lineage(), end: log.end }, message)

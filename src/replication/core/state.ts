@@ -115,6 +115,8 @@ export interface CoreLog extends Position {
   readonly hasArchive: boolean
   /** Set if `append` has stopped at a batch that spans the log end. Only `reset` repairs that. */
   readonly endsInsideBatch?: boolean
+  /** Set if the log is incomplete and no stream may continue it. `reset` clears it. */
+  readonly needsBaseline?: boolean
   lineage(): readonly EpochStart[]
   /** Where a replica without usable records begins. */
   baseline(skipsArchived: boolean): Baseline
