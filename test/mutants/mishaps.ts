@@ -254,6 +254,18 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (this.#lacksArchivedProducers(segment))',
     'if (false)',
   ),
+  'evicted-frames-replace-trailer': repaired(
+    'has an evicted segment too',
+    'log/recovery/open-partition',
+    '=== local || log < local',
+    '=== local',
+  ),
+  'reset-seed-taken-for-eviction': repaired(
+    'starts inside a transaction',
+    'log/recovery/open-partition',
+    'return wasSealed && size > 0',
+    'return size > 0',
+  ),
   'taken-name-takes-rename': testedIn('services/iceberg/identity')(
     'A rename passes over',
     'services/iceberg/core/rows/identity',

@@ -9,6 +9,7 @@ import { encodeBatch } from '../simulator/records.ts'
 import { runRetryHistory } from './retry-history.ts'
 import { scenario, type Scenario } from './scenario.ts'
 import { logOf, offsetsOn, pathOf } from './segment-damage.ts'
+import { Model } from './transactions/model.ts'
 
 const LONE = { brokers: 1, replicas: [1] }
 const TIERED = {
@@ -233,6 +234,65 @@ test.each([
       machine.kill()
       await machine.start()
       expect([await send(8), await send(9)]).toEqual([0, 1])
+    })(),
+)
+
+/** Restarts a broker so that its journal and its stop file have none of the records so far. */
+async function emptyJournal(it: Scenario, broker: number): Promise<void> {
+  await logOf(it, broker).persist()
+  await it.cluster.machine(broker).stop()
+  await it.cluster.machine(broker).start()
+}
+
+/** Writes a record, and waits until `broker` has evicted all others. */
+async function evictOthers(it: Scenario, broker: number): Promise<void> {
+  const at = await it.produce('next')
+  await it.cluster.until(() => logOf(it, broker).localStart === at)
+}
+
+test.each([
+  ['an evicted segment too', 2, false],
+  ['it, after a truncation', 1, true],
+])('The archived producers outlive a first file if the journal has %s', (_, count, truncates) =>
+  scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    const send = await archive(it, 1)
+    const log = logOf(it, 1)
+    // Like a truncation, a spell of commits that skip the journal begins a generation.
+    if (truncates) log.host.ledger.update(log.identity, { generation: 1 })
+    await emptyJournal(it, 1)
+    for (let i = 0; i < count; i++) await evictOthers(it, 1)
+    const path = pathOf(it, 1, 0)
+    machine.kill()
+    machine.files.remove(path)
+    await machine.start()
+    expect([await send(8), await send(9)]).toEqual([0, 1])
+  })(),
+)
+
+test.each(['kill', 'powerCut'] as const)(
+  'A new replica that starts inside a transaction is not damaged by a %s before its first seal',
+  (end) =>
+    scenario({ ...TIERED, replicas: [1] }, async (it, cluster) => {
+      const model = new Model(it)
+      await model.write(7)
+      logOf(it, 1).roll()
+      await model.end(7, 'aborted')
+      await cluster.until(() => it.replica(1)?.view.tier?.archivedEnd === 1)
+      await it.moveTo([1, 2])
+      await it.caughtUp(2)
+      const log = logOf(it, 2)
+      expect([log.logStart, log.localStart, log.segments.length]).toEqual([0, 1, 1])
+      log.active.seal = () => new Promise(() => undefined)
+      logOf(it, 1).roll()
+      await model.write(7)
+      await it.caughtUp(2)
+      cluster.machine(2)[end]()
+      await cluster.machine(2).start()
+      await it.caughtUp(2)
+      await model.end(7, 'committed')
+      await model.checkAll()
+      expect(cluster.logged('a segment is damaged')).toEqual([])
     })(),
 )
 

@@ -70,6 +70,8 @@ export class PartitionOpening {
   #unopened: Offset | null = null
   /** Whether the last segment's file has bytes after its valid batches. */
   #hasExcess = false
+  /** The end of the batches in the last file that was opened, before any replay. */
+  #fileEnd = 0
   /** The first gap between valid batches in the last segment, or null. */
   #hole: Hole | null = null
   #starts: LogStarts = { log: offset(0), local: offset(0) }
@@ -224,6 +226,7 @@ export class PartitionOpening {
       }
       const { segment, hasExcess, hole } = opened
       this.#segments.push(segment)
+      this.#fileEnd = segment.end
       this.#hasExcess = hasExcess
       this.#hole = hole
       // Filling the hole would discard the batches after it, which may be acknowledged.
@@ -390,9 +393,10 @@ export class PartitionOpening {
   #lacksSegmentStart(frame: Frame): boolean {
     const last = this.#segments.at(-1)
     // The seed is the state after the deleted segments, so their batches must not be applied to it.
-    const seededAt = this.#entry.seed?.base
-    if (last === undefined && seededAt === this.#starts.local && frame.segmentBase < seededAt)
-      return true
+    // Nor can they stand in for the archived producers, because the journal may lack older ones.
+    const { log, local } = this.#starts
+    const hasPast = this.#entry.seed?.base === local || log < local
+    if (last === undefined && hasPast && frame.segmentBase < local) return true
     if (frame.position === 0) return false
     if (last === undefined) return true
     const base = offset(frame.segmentBase)
@@ -475,16 +479,19 @@ export class PartitionOpening {
 
   /**
    * Whether an unsealed segment follows an eviction. Its lost trailer had the producers of archived
-   * batches, which only a repair can fetch. The seed of an eviction has only open transactions.
+   * batches, which only a repair can fetch. A reset or a truncation leaves a seed instead.
    */
   #lacksArchivedProducers(segment: Segment): boolean {
     const { base, end } = segment
     const isFirst = this.#segments.length === 1 && base === this.#starts.local
     if (!isFirst || this.#starts.log >= base || end === base) return false
-    const { seed } = this.#entry
+    const { seed, generation, syncedEnd, skipsJournal } = this.#entry
     if (seed?.base !== base) return true
+    // The seed of an eviction has only open transactions, but so may that of a reset. The seal then
+    // needs proof: there was no reset, or the log was synced past the segment.
+    const wasSealed = generation === 0 || (syncedEnd > end && !skipsJournal)
     const { size, parts } = seededProducers(this.#state, seed, base)
-    return size > 0 && size === parts.open.count
+    return wasSealed && size > 0 && size === parts.open.count
   }
 
   /** An idle log has one segment, which would become active again without its trailer. */
@@ -492,9 +499,9 @@ export class PartitionOpening {
     const [segment] = this.#segments
     const isWhole = this.#pending.length === 0 && this.#hole === null
     if (segment?.sealed !== null || !isWhole || this.#end < this.#provenEnd) return
-    // A reset or a truncation also leaves an unsealed first segment, usually with a seed.
-    const { generation, seed } = this.#entry
-    const wasSealed = generation === 0 || (seed?.base !== segment.base && this.#hasExcess)
+    // Earlier releases truncated the first segment without a seed, so the file must show damage.
+    const isDamaged = this.#hasExcess || this.#fileEnd <= segment.base
+    const wasSealed = this.#entry.generation === 0 || isDamaged
     if (wasSealed && this.#lacksArchivedProducers(segment)) await this.#finishSegment(segment)
   }
 

@@ -73,7 +73,10 @@ export function prepareReset(log: TruncatedLog, reset: LogReset): Truncation {
   assert(logStart <= base, 'The log start is at or below the local start')
   const lineage = Lineage.of(reset.lineage.filter(({ start }) => start <= base))
   lineage.truncateFromStart(logStart)
-  const seed = reset.producers === null ? null : { base, producers: reset.producers }
+  // Recovery takes a first segment without a seed for one that has lost its trailer.
+  const empty = logStart < base ? encoded(new Producers(log.state.producers.limits)) : null
+  const producers = reset.producers ?? empty
+  const seed = producers === null ? null : { base, producers }
   const change = { kind: 'reset', logStart, base } as const
   return {
     entry: { lineage, seed, change, validEnds: [], files: 'none', syncedEnd: base },
@@ -151,9 +154,13 @@ async function seedOfFirst(log: TruncatedLog): Promise<LedgerEntry['seed']> {
   const { base } = must(log.segments[0], 'A log has a segment')
   const producers = await storedBefore(log, 0)
   keepUnaffected(log.state.producers, producers, base)
+  return { base, producers: encoded(producers) }
+}
+
+function encoded(producers: Producers): Uint8Array {
   const to = new Writer(256)
   encodeProducers(producers, to)
-  return { base, producers: to.bytes() }
+  return to.bytes()
 }
 
 /**
