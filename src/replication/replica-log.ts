@@ -56,9 +56,17 @@ interface Shared {
   readonly end: number
 }
 
+/** Whether neither a trailer nor a seed has the producers of archived batches. */
+const lacksArchived = (log: PartitionLog): boolean =>
+  log.logStart < log.localStart &&
+  log.segments[0]?.sealed === null &&
+  log.host.ledger.get(log.identity).seed?.base !== log.localStart
+
 /** The local log of a replica. */
 export class ReplicaLog implements CoreLog {
   isIncomplete: boolean
+  /** Set if a log that has lost records has also lost the trailer with its archived producers. */
+  missesProducers: boolean
   /** The high watermark in the last append, capped at the log end. */
   reportedHighWatermark = 0
   /** The leader's last `begin`, if the log may start from the archive. */
@@ -89,6 +97,7 @@ export class ReplicaLog implements CoreLog {
     this.#log = view.log
     this.#owner = owner
     this.isIncomplete = host.incomplete.has(view.log.identity)
+    this.missesProducers = this.isIncomplete && !this.isUnproven && lacksArchived(view.log)
   }
 
   get end(): number {
@@ -123,7 +132,8 @@ export class ReplicaLog implements CoreLog {
   }
 
   get needsBaseline(): boolean {
-    return this.isIncomplete && this.#missesPurged
+    // Without the bucket, a reset would fail for as long as it is away.
+    return this.isIncomplete && (this.#missesPurged || (this.missesProducers && this.hasArchive))
   }
 
   get purgedTo(): number {
@@ -313,7 +323,12 @@ export class ReplicaLog implements CoreLog {
   }
 
   markWhole(): void {
-    this.isIncomplete = this.#missesPurged = false
+    if (this.missesProducers) {
+      const { identity, localStart: below } = this.#log
+      const fields = { topicId: identity.topicId, partition: identity.index, below }
+      this.#host.telemetry.log('warn', 'a replica may store a retry twice', fields)
+    }
+    this.isIncomplete = this.#missesPurged = this.missesProducers = false
     this.#host.incomplete.delete(this.#log.identity)
   }
 
@@ -486,6 +501,7 @@ export class ReplicaLog implements CoreLog {
       })),
       producers: to.producers,
     })
+    this.missesProducers = false
   }
 
   /** Deletes what the leader has deleted. Does nothing if there is no such data. */

@@ -235,7 +235,8 @@ export class Replica implements ConnectedEndpoint, LogListener {
    */
   #awaitsArchive(from: number, { end, localStart }: Begin): boolean {
     const { log, host } = this
-    const isFromScratch = end > 0 && log.nextOffset < Math.max(localStart, 1)
+    const isBehind = end > 0 && log.nextOffset < Math.max(localStart, 1)
+    const isFromScratch = isBehind || this.#replicaLog.missesProducers
     if (!isFromScratch || log.settings.archive === null || host.hasArchive()) return false
     if (from !== this.placement.leader || this.#archiveWaits++ >= ARCHIVE_WAITS_MAX) return false
     // The leader has replaced any earlier stream.

@@ -266,6 +266,12 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'return wasSealed && size > 0',
     'return size > 0',
   ),
+  'short-log-goes-on-without-producers': repaired(
+    'A follower whose only segment',
+    'replication/replica-log',
+    'this.missesProducers && this.hasArchive',
+    'false',
+  ),
   'taken-name-takes-rename': testedIn('services/iceberg/identity')(
     'A rename passes over',
     'services/iceberg/core/rows/identity',

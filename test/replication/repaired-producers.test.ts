@@ -270,6 +270,44 @@ test.each([
   })(),
 )
 
+/** Stops broker 2, and damages its only segment. No journal has the records. */
+async function loseRecords(it: Scenario, harm: string): Promise<void> {
+  const machine = it.cluster.machine(2)
+  await it.produce('kept')
+  await it.produce('lost')
+  await it.cluster.until(() => logOf(it, 2).localStart === 2)
+  const path = pathOf(it, 2, 0)
+  await machine.stop()
+  if (harm === 'missing') machine.files.remove(path)
+  else machine.files.truncate(path, machine.files.positionOf(path, 'lost'))
+}
+
+test.each(['missing', 'cut short'])(
+  'A follower whose only segment is %s gets the archived producers from its leader',
+  (harm) =>
+    scenario({ ...TIERED, bucket: { requestMs: [80, 120] } }, async (it, cluster) => {
+      const send = await archive(it, 2)
+      await loseRecords(it, harm)
+      await cluster.machine(2).start()
+      await it.caughtUp(2)
+      await it.moveTo([2])
+      expect([await send(8), await send(9)]).toEqual([0, 1])
+      expect(cluster.logged('may store a retry twice')).toEqual([])
+    })(),
+)
+
+test(
+  'A follower without its only segment and without the bucket catches up, and warns',
+  scenario(TIERED, async (it, cluster) => {
+    await archive(it, 2)
+    await loseRecords(it, 'missing')
+    cluster.bucket.faults.window('outage', cluster.nowMs)
+    await cluster.machine(2).start()
+    await it.caughtUp(2)
+    expect(cluster.logged('may store a retry twice')).toHaveLength(1)
+  }),
+)
+
 test.each(['kill', 'powerCut'] as const)(
   'A new replica that starts inside a transaction is not damaged by a %s before its first seal',
   (end) =>
