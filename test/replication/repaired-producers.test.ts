@@ -276,10 +276,10 @@ async function loseRecords(it: Scenario, harm: string): Promise<void> {
   await it.produce('kept')
   await it.produce('lost')
   await it.cluster.until(() => logOf(it, 2).localStart === 2)
-  const path = pathOf(it, 2, 0)
+  const { path, dataLength } = must(logOf(it, 2).segments[0], 'It exists')
   await machine.stop()
   if (harm === 'missing') machine.files.remove(path)
-  else machine.files.truncate(path, machine.files.positionOf(path, 'lost'))
+  else machine.files.truncate(path, dataLength - 10)
 }
 
 test.each(['missing', 'cut short'])(
