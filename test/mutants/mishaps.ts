@@ -243,7 +243,7 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'false',
   ),
   'short-truncation-skips-purge-rule': truncation(
-    'does not keep the deleted key',
+    'A follower that truncates before a missing tombstone',
     'replication/replica-log',
     'sender !== null && !mayContinue(this, sender, this.end)',
     'false',
@@ -255,13 +255,13 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'if (false)',
   ),
   'evicted-frames-replace-trailer': repaired(
-    'has an evicted segment too',
+    'The archived producers outlive a first file',
     'log/recovery/open-partition',
     '=== local || log < local',
     '=== local',
   ),
   'reset-seed-taken-for-eviction': repaired(
-    'starts inside a transaction',
+    'A new replica that starts inside',
     'log/recovery/open-partition',
     'return wasSealed && size > 0',
     'return size > 0',
