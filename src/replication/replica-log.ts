@@ -56,15 +56,25 @@ interface Shared {
   readonly end: number
 }
 
+/** Whether neither a trailer nor a seed has the producers of archived batches. */
+const lacksArchived = (log: PartitionLog): boolean =>
+  log.logStart < log.localStart &&
+  log.segments[0]?.sealed === null &&
+  log.host.ledger.get(log.identity).seed?.base !== log.localStart
+
 /** The local log of a replica. */
 export class ReplicaLog implements CoreLog {
   isIncomplete: boolean
+  /** Set if a log that has lost records has also lost the trailer with its archived producers. */
+  missesProducers: boolean
   /** The high watermark in the last append, capped at the log end. */
   reportedHighWatermark = 0
   /** The leader's last `begin`, if the log may start from the archive. */
   begin: Begin | null = null
-  /** The local start offset in the last `begin`. Its sender cannot supply earlier records. */
-  senderStart = 0
+  /** The last `begin` of any replica. A truncation that is not a loss follows it directly. */
+  sender: Begin | null = null
+  /** Set if a truncation has ended where the purge rule forbids the sender to continue. */
+  #missesPurged = false
   #seeding: AbortController | null = null
   readonly #host: ReplicaHost
   readonly #view: PartitionView
@@ -87,6 +97,7 @@ export class ReplicaLog implements CoreLog {
     this.#log = view.log
     this.#owner = owner
     this.isIncomplete = host.incomplete.has(view.log.identity)
+    this.missesProducers = this.isIncomplete && !this.isUnproven && lacksArchived(view.log)
   }
 
   get end(): number {
@@ -118,6 +129,11 @@ export class ReplicaLog implements CoreLog {
   /** DeleteRecords can end inside a batch. If a crash takes that batch, the log ends there. */
   get endsInsideBatch(): boolean {
     return this.#splitAt === this.end
+  }
+
+  get needsBaseline(): boolean {
+    // Without the bucket, a reset would fail for as long as it is away.
+    return this.isIncomplete && (this.#missesPurged || (this.missesProducers && this.hasArchive))
   }
 
   get purgedTo(): number {
@@ -307,7 +323,12 @@ export class ReplicaLog implements CoreLog {
   }
 
   markWhole(): void {
-    this.isIncomplete = false
+    if (this.missesProducers) {
+      const { identity, localStart: below } = this.#log
+      const fields = { topicId: identity.topicId, partition: identity.index, below }
+      this.#host.telemetry.log('warn', 'a replica may store a retry twice', fields)
+    }
+    this.isIncomplete = this.#missesPurged = this.missesProducers = false
     this.#host.incomplete.delete(this.#log.identity)
   }
 
@@ -321,7 +342,8 @@ export class ReplicaLog implements CoreLog {
       metrics.losses.value++
       telemetry.log('warn', 'a replica discards acknowledged records', fields)
     }
-    const { senderStart } = this
+    const sender = isLoss ? null : this.sender
+    const senderStart = sender?.localStart ?? 0
     this.#rewrite(async () => {
       const end = await this.#beforeDamage({ end: wanted, senderStart })
       if (isLoss || end < wanted) await this.#markIncomplete()
@@ -329,6 +351,8 @@ export class ReplicaLog implements CoreLog {
       if (end < this.#log.localStart)
         await this.#reset({ logStart: 0, base: 0, lineage: [], producers: null })
       else await this.#log.truncate(offset(end), leaderEpoch(lastEpoch))
+      // The core has checked the rule only for the end that it wanted.
+      this.#missesPurged = sender !== null && !mayContinue(this, sender, this.end)
     })
   }
 
@@ -456,6 +480,7 @@ export class ReplicaLog implements CoreLog {
   #rewrite(change: () => Promise<void>): void {
     this.reportedHighWatermark = 0
     this.#firstBatch = this.#spanning = null
+    this.#missesPurged = false
     this.#wantedLogStart = 0
     this.#wantedLocalStart = 0
     this.#owner.supervise((this.#trimming ?? Promise.resolve()).then(change, change))
@@ -476,6 +501,7 @@ export class ReplicaLog implements CoreLog {
       })),
       producers: to.producers,
     })
+    this.missesProducers = false
   }
 
   /** Deletes what the leader has deleted. Does nothing if there is no such data. */

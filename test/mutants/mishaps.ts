@@ -242,11 +242,35 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
     'damage.from < end',
     'false',
   ),
+  'short-truncation-skips-purge-rule': truncation(
+    'A follower that truncates before a missing tombstone',
+    'replication/replica-log',
+    'sender !== null && !mayContinue(this, sender, this.end)',
+    'false',
+  ),
   'recovery-seals-without-archived-producers': repaired(
     'The archived producers outlive',
     'log/recovery/open-partition',
     'if (this.#lacksArchivedProducers(segment))',
     'if (false)',
+  ),
+  'evicted-frames-replace-trailer': repaired(
+    'The archived producers outlive a first file',
+    'log/recovery/open-partition',
+    '=== local || log < local',
+    '=== local',
+  ),
+  'reset-seed-taken-for-eviction': repaired(
+    'A new replica that starts inside',
+    'log/recovery/open-partition',
+    'return wasSealed && size > 0',
+    'return size > 0',
+  ),
+  'short-log-goes-on-without-producers': repaired(
+    'A follower whose only segment',
+    'replication/replica-log',
+    'this.missesProducers && this.hasArchive',
+    'false',
   ),
   'taken-name-takes-rename': testedIn('services/iceberg/identity')(
     'A rename passes over',
