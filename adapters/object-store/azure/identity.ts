@@ -111,13 +111,10 @@ function singleFlight(
 
 /** Fetches tokens with DefaultAzureCredential. */
 function sdkTokenSource(scope: string): (signal: AbortSignal) => Promise<Token> {
-  const load = async (): Promise<DefaultAzureCredential> => {
-    const identity = await import('@azure/identity')
-    return new identity.DefaultAzureCredential({ retryOptions: RETRIES })
-  }
-  let loaded: ReturnType<typeof load> | null = null
+  let credential: DefaultAzureCredential | undefined
   return async (abortSignal) => {
-    const credential = await (loaded ??= load())
+    const identity = await import('@azure/identity')
+    credential ??= new identity.DefaultAzureCredential({ retryOptions: RETRIES })
     try {
       const { token, expiresOnTimestamp: endsMs } = await credential.getToken(scope, {
         abortSignal,
