@@ -4,6 +4,7 @@
 import { concatBytes } from '../base/bytes.ts'
 import { FormatError, OperatingError, asError, isDamage } from '../base/errors.ts'
 import { leaderEpoch, offset, type Offset } from '../base/units.ts'
+import { seedKind } from '../log/ledger/seeds.ts'
 import type { PartitionLog } from '../log/partition/partition-log.ts'
 import type { PartitionReader } from '../log/partition/partition-reader.ts'
 import { openBeforeGap, seedAt } from '../log/partition/transactions.ts'
@@ -60,7 +61,7 @@ interface Shared {
 const lacksArchived = (log: PartitionLog): boolean =>
   log.logStart < log.localStart &&
   log.segments[0]?.sealed === null &&
-  log.host.ledger.get(log.identity).seed?.base !== log.localStart
+  seedKind(log.host.ledger.get(log.identity), log.localStart) !== 'whole'
 
 /** The local log of a replica. */
 export class ReplicaLog implements CoreLog {

@@ -262,9 +262,14 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   ),
   'reset-seed-taken-for-eviction': repaired(
     'A new replica that starts inside',
-    'log/recovery/open-partition',
-    'return wasSealed && size > 0',
-    'return size > 0',
+    'log/ledger/seeds',
+    'from.left > 0',
+    'true',
+  ),
+  'eviction-seed-taken-for-reset': repaired(
+    'A lost trailer is noticed',
+    'log/ledger/seeds',
+    'from.left > 0',
   ),
   'short-log-goes-on-without-producers': repaired(
     'A follower whose only segment',

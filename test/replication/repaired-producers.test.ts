@@ -270,6 +270,29 @@ test.each([
   })(),
 )
 
+test.each([false, true])(
+  'A lost trailer is noticed inside a transaction. Sole segment: %s',
+  (isSole) =>
+    scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      const send = await archive(it, 1)
+      const log = logOf(it, 1)
+      log.host.ledger.update(log.identity, { generation: 1 })
+      await emptyJournal(it, 1)
+      const model = new Model(it)
+      await model.write(7)
+      logOf(it, 1).roll()
+      await model.end(7, 'aborted')
+      await cluster.until(() => logOf(it, 1).localStart === 3)
+      if (!isSole) await it.produce('next')
+      const { path, dataLength } = must(logOf(it, 1).segments[0], 'It exists')
+      machine.kill()
+      machine.files.truncate(path, dataLength)
+      await machine.start()
+      expect([await send(8), await send(9)]).toEqual([0, 1])
+    })(),
+)
+
 /** Stops broker 2, and damages its only segment. No journal has the records. */
 async function loseRecords(it: Scenario, harm: string): Promise<void> {
   const machine = it.cluster.machine(2)

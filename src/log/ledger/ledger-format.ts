@@ -49,7 +49,7 @@ export interface LedgerEntry {
   readonly validEnds: readonly Offset[]
   /** The epoch starts. They may be ahead of the durable batches. An open log shares this object. */
   readonly lineage: Lineage
-  /** The encoded producer state at `base`, where a reset restarted the log. */
+  /** The encoded producer state at `base`, where the local log starts. See seeds.ts. */
   readonly seed: { readonly base: Offset; readonly producers: Uint8Array } | null
   /** A change that may be incomplete. Startup repeats it. */
   readonly change: FileChange | null

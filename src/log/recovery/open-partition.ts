@@ -30,6 +30,7 @@ import { endOfBatches } from '../segment/segment-ends.ts'
 import type { EpochStart } from '../state/lineage.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
+import { seedKind } from '../ledger/seeds.ts'
 import { contradictsHistory, markedEnd, recoveredLineage, validPayload } from './history.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
 import { SPARE_FILE_NAME } from '../recycling/spare-segment.ts'
@@ -479,19 +480,13 @@ export class PartitionOpening {
 
   /**
    * Whether an unsealed segment follows an eviction. Its lost trailer had the producers of archived
-   * batches, which only a repair can fetch. A reset or a truncation leaves a seed instead.
+   * batches, which only a repair can fetch. A reset or a truncation leaves a whole seed.
    */
   #lacksArchivedProducers(segment: Segment): boolean {
     const { base, end } = segment
     const isFirst = this.#segments.length === 1 && base === this.#starts.local
     if (!isFirst || this.#starts.log >= base || end === base) return false
-    const { seed, generation, syncedEnd, skipsJournal } = this.#entry
-    if (seed?.base !== base) return true
-    // The seed of an eviction has only open transactions, but so may that of a reset. The seal then
-    // needs proof: there was no reset, or the log was synced past the segment.
-    const wasSealed = generation === 0 || (syncedEnd > end && !skipsJournal)
-    const { size, parts } = seededProducers(this.#state, seed, base)
-    return wasSealed && size > 0 && size === parts.open.count
+    return seedKind(this.#entry, base) !== 'whole'
   }
 
   /** An idle log has one segment, which would become active again without its trailer. */
@@ -501,7 +496,8 @@ export class PartitionOpening {
     if (segment?.sealed !== null || !isWhole || this.#end < this.#provenEnd) return
     // Earlier releases truncated the first segment without a seed, so the file must show damage.
     const isDamaged = this.#hasExcess || this.#fileEnd <= segment.base
-    const wasSealed = this.#entry.generation === 0 || isDamaged
+    const isEvicted = seedKind(this.#entry, segment.base) === 'partial'
+    const wasSealed = this.#entry.generation === 0 || isEvicted || isDamaged
     if (wasSealed && this.#lacksArchivedProducers(segment)) await this.#finishSegment(segment)
   }
 
