@@ -98,12 +98,12 @@ export function groupOwnershipRecords(
   finalizesFeatures: boolean,
 ): MetadataRecord[] {
   const links = [...linksOf(image).values()]
-  const isTarget =
-    followsRetries(image, finalizesFeatures) &&
-    links.some(({ state, options }) => FOLLOWING.includes(state) && options.groups.length > 0)
+  const isTarget = links.some(
+    ({ state, options }) => FOLLOWING.includes(state) && options.groups.length > 0,
+  )
   return touched.flatMap((name) => {
-    const isOwn = isTarget && next.has(name)
-    const isSame = isOwn === ownGroupSettings(image, group).has(name)
-    return isSame ? [] : valueRecord(Owner.group + group, name, isOwn || null)
+    const wasOwn = ownGroupSettings(image, group).has(name)
+    const isOwn = isTarget && next.has(name) && (wasOwn || followsRetries(image, finalizesFeatures))
+    return isOwn === wasOwn ? [] : valueRecord(Owner.group + group, name, isOwn || null)
   })
 }

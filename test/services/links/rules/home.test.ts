@@ -4,6 +4,7 @@ import { ResourceType } from '../../../../src/cluster/decide/configs.ts'
 import { ownGroupSettings } from '../../../../src/cluster/links/state.ts'
 import { scopedConfigs } from '../../../../src/cluster/scopes.ts'
 import type { SimCluster } from '../../../simulator/cluster.ts'
+import { alter } from '../../../simulator/directed/support.ts'
 import { HELD_BACK, SMALL, configure, produce, settingOf } from '../actions.ts'
 import { accept, act, addressesOf, brokerOf, caughtUp, committed, end, link } from '../regions.ts'
 import { regions, request, reverse, stopped } from '../regions.ts'
@@ -103,6 +104,15 @@ test("A single broker that is held back does not mark a group's own settings", (
     await limit(west, 'senders', '3')
     expect(scopedConfigs(imageOf(west), 'group', 'senders').get(LIMIT)).toBe('3')
     expect(ownGroupSettings(imageOf(west), 'senders').has(LIMIT)).toBe(false)
+  }))
+
+test('A single broker keeps such a mark if it is held back later', () =>
+  regions(SMALL, async (east, west) => {
+    await link(west, east)
+    await limit(west, 'senders', '3')
+    await alter(west, '', { 'auto.feature.upgrade.enable': 'false' })
+    await limit(west, 'senders', '8')
+    expect(ownGroupSettings(imageOf(west), 'senders').has(LIMIT)).toBe(true)
   }))
 
 test('The last reversal warns of a mirror that keeps less than its source', () =>
