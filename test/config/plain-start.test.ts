@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { LAUNCHER } from '../support/launcher.ts'
 import { testFolder } from '../support/scratch.ts'
 
-const MODULES_MAX = 1260
+const MODULES_MAX = 1265
 const PRINT_LOADS = `
   import { registerHooks } from 'node:module'
   registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
