@@ -35,7 +35,7 @@ export const SLOW: readonly string[] = [
   ...['authorization/matrix', 'diskless/restore', 'iceberg/lifecycle', 'iceberg/versions'],
   ...['store/retrying', 'keeping/keeper', 'holds/rules', 'holds/links', 'restore/rescue'],
   ...['span-search', 'push/delivery', 'push/losses', 'push/regions', 'secondary/lacking'],
-  ...['push/replay', 'push/status', 'push/waits'],
+  ...['push/replay', 'push/status', 'push/waits', 'damage-history', 'repaired-producers'],
 ]
 /** The files that are quick although they need their own process. */
 export const SMOKE: readonly string[] = [

@@ -47,16 +47,18 @@ export function diskEncryption(
   return { keyring: new Keyring({ cipher, crypto }, keys), cipher, isEnabled: true, telemetry }
 }
 
+let isForced = false
+
 /** Whether store harnesses and simulated machines encrypt their disks. */
-export const encryptsFixtures = (): boolean => process.env['STRATALOG_TEST_ENCRYPTED'] === '1'
+export const encryptsFixtures = (): boolean =>
+  isForced || process.env['STRATALOG_TEST_ENCRYPTED'] === '1'
 
 /** Makes the fixtures encrypt their disks while `work` runs. No other test may run meanwhile. */
 export async function withEncryptedFixtures(work: () => Promise<void>): Promise<void> {
-  const before = process.env['STRATALOG_TEST_ENCRYPTED'] ?? ''
-  process.env['STRATALOG_TEST_ENCRYPTED'] = '1'
+  isForced = true
   try {
     await work()
   } finally {
-    process.env['STRATALOG_TEST_ENCRYPTED'] = before
+    isForced = false
   }
 }
