@@ -1,11 +1,12 @@
 // Damage that meets another feature: idempotence, DeleteRecords, the purge rule, a full disk, an
 // upgrade, or earlier damage that nothing could repair.
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { must } from '../../src/base/assert.ts'
 import { MiB } from '../../src/base/units.ts'
 import { parseTwin } from '../../src/flow/twin-file.ts'
 import { SectionKind, sectionOf } from '../../src/log/segment/segment-format.ts'
 import { Api } from '../broker/requests.ts'
+import { withEncryptedFixtures } from '../log/encrypted/support.ts'
 import { alter } from '../simulator/directed/support.ts'
 import { encodeBatch } from '../simulator/records.ts'
 import { scenario, type Scenario } from './scenario.ts'
@@ -249,27 +250,26 @@ test.each([
   })(),
 )
 
-test('An encrypted follower truncates a whole segment whose header is damaged', () => {
-  vi.stubEnv('STRATALOG_TEST_ENCRYPTED', '1')
-  onTestFinished(() => void vi.unstubAllEnvs())
-  return scenario({}, async (it, cluster) => {
-    const machine = cluster.machine(1)
-    await it.produce('shared')
-    await cluster.sleep(500)
-    cluster.isolate([1])
-    for (const value of ['lost', 'lost too']) {
-      logOf(it, 1).roll()
-      const batch = encodeBatch([{ key: 'k', value }], cluster.clock.wallMs())
-      must(it.replica(1)?.leader, 'It leads').appendOwn(batch)
-    }
-    await cluster.until(async () => (await cluster.client.leaderOf(it.topic)) !== 1)
-    await it.produce('next')
-    const path = pathOf(it, 1, 1)
-    await machine.stop()
-    cluster.heal()
-    machine.files.flip(path, 30)
-    await machine.start()
-    await it.caughtUp(1)
-    expect(cluster.logged('log store failed')).toEqual([])
-  })()
-})
+test('An encrypted follower truncates a whole segment whose header is damaged', () =>
+  withEncryptedFixtures(
+    scenario({}, async (it, cluster) => {
+      const machine = cluster.machine(1)
+      await it.produce('shared')
+      await cluster.sleep(500)
+      cluster.isolate([1])
+      for (const value of ['lost', 'lost too']) {
+        logOf(it, 1).roll()
+        const batch = encodeBatch([{ key: 'k', value }], cluster.clock.wallMs())
+        must(it.replica(1)?.leader, 'It leads').appendOwn(batch)
+      }
+      await cluster.until(async () => (await cluster.client.leaderOf(it.topic)) !== 1)
+      await it.produce('next')
+      const path = pathOf(it, 1, 1)
+      await machine.stop()
+      cluster.heal()
+      machine.files.flip(path, 30)
+      await machine.start()
+      await it.caughtUp(1)
+      expect(cluster.logged('log store failed')).toEqual([])
+    }),
+  ))
