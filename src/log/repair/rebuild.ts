@@ -11,7 +11,6 @@ import { assert, must } from '../../base/assert.ts'
 import { OperatingError, isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { leaderEpoch, offset, type Offset } from '../../base/units.ts'
-import { Writer } from '../../base/writer.ts'
 import { orAborted } from '../../flow/arrivals.ts'
 import type { FileRange } from '../../ports/disk.ts'
 import { buildBatch } from '../../record/builder.ts'
@@ -26,7 +25,7 @@ import { tailPath, type Segment } from '../segment/segment.ts'
 import { AbortedList } from '../state/aborted.ts'
 import { PartitionState } from '../state/partition-state.ts'
 import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
-import { decodeProducers, encodeProducers } from '../state/producer-snapshot.ts'
+import { decodeProducers, encodedProducers } from '../state/producer-snapshot.ts'
 import type { Producers } from '../state/producers.ts'
 import { copyAside } from '../store/set-aside.ts'
 import { producersBefore } from '../truncation/truncation.ts'
@@ -413,8 +412,7 @@ class Rebuild {
 
   /** A copy of the state at the segment's end. */
   producers(): Producers {
-    const to = new Writer(256)
-    encodeProducers(this.#state.producers, to)
-    return decodeProducers(new Reader(to.bytes()), this.#state.producers.limits)
+    const { producers } = this.#state
+    return decodeProducers(new Reader(encodedProducers(producers)), producers.limits)
   }
 }

@@ -3,10 +3,9 @@
 // remembered batches are all at or after the offset is omitted. Appending those batches again
 // restores it.
 import type { Offset } from '../../base/units.ts'
-import { Writer } from '../../base/writer.ts'
 import type { TransactionSpan } from './open-transactions.ts'
 import { NONE, ProducerEntry } from './producer-entry.ts'
-import { encodeProducers } from './producer-snapshot.ts'
+import { encodedProducers } from './producer-snapshot.ts'
 import { Producers } from './producers.ts'
 
 /** The offset to roll back to. */
@@ -33,9 +32,7 @@ export function snapshotBelow(current: Producers, rollback: Rollback): Uint8Arra
   }
   const open = spanning.map((span) => ({ ...span, markerOffset: -1 }))
   setTransactions(below, open)
-  const to = new Writer(256)
-  encodeProducers(below, to)
-  return to.bytes()
+  return encodedProducers(below)
 }
 
 /** Replaces the transactions of `producers` with `spans`, which are in order of first offsets. */

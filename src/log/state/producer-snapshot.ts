@@ -7,7 +7,7 @@
 import { FormatError } from '../../base/errors.ts'
 import type { Reader } from '../../base/reader.ts'
 import { offset } from '../../base/units.ts'
-import type { Writer } from '../../base/writer.ts'
+import { Writer } from '../../base/writer.ts'
 import { ProducerEntry, WINDOW_BATCHES } from './producer-entry.ts'
 import { Producers, type ProducerLimits } from './producers.ts'
 
@@ -47,6 +47,13 @@ export function encodeProducers(producers: Producers, to: Writer): void {
     to.int64(span.firstOffset)
     to.int64(span.markerOffset)
   }
+}
+
+/** Returns a snapshot of `producers`. */
+export function encodedProducers(producers: Producers): Uint8Array {
+  const to = new Writer(256)
+  encodeProducers(producers, to)
+  return to.bytes()
 }
 
 /** Decodes a snapshot. Throws FormatError if it is invalid. */

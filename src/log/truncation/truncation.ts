@@ -10,7 +10,6 @@ import { assert, must } from '../../base/assert.ts'
 import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
-import { Writer } from '../../base/writer.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 import { seedAt, transactionSeedAt } from '../partition/transactions.ts'
@@ -19,7 +18,7 @@ import { Segment } from '../segment/segment.ts'
 import { Lineage, cappedAt, type EpochStart } from '../state/lineage.ts'
 import type { PartitionState } from '../state/partition-state.ts'
 import { keepUnaffected, setTransactions } from '../state/producer-rollback.ts'
-import { decodeProducers, encodeProducers } from '../state/producer-snapshot.ts'
+import { decodeProducers, encodedProducers } from '../state/producer-snapshot.ts'
 import { Producers } from '../state/producers.ts'
 import type { DamageFinder } from '../store/damage.ts'
 import { BALLAST_BYTES } from '../store/free-space.ts'
@@ -74,7 +73,7 @@ export function prepareReset(log: TruncatedLog, reset: LogReset): Truncation {
   const lineage = Lineage.of(reset.lineage.filter(({ start }) => start <= base))
   lineage.truncateFromStart(logStart)
   // Recovery takes a first segment without a seed for one that has lost its trailer.
-  const empty = logStart < base ? encoded(new Producers(log.state.producers.limits)) : null
+  const empty = logStart < base ? encodedProducers(new Producers(log.state.producers.limits)) : null
   const producers = reset.producers ?? empty
   const seed = producers === null ? null : { base, producers }
   const change = { kind: 'reset', logStart, base } as const
@@ -154,13 +153,7 @@ async function seedOfFirst(log: TruncatedLog): Promise<LedgerEntry['seed']> {
   const { base } = must(log.segments[0], 'A log has a segment')
   const producers = await storedBefore(log, 0)
   keepUnaffected(log.state.producers, producers, base)
-  return { base, producers: encoded(producers) }
-}
-
-function encoded(producers: Producers): Uint8Array {
-  const to = new Writer(256)
-  encodeProducers(producers, to)
-  return to.bytes()
+  return { base, producers: encodedProducers(producers) }
 }
 
 /**

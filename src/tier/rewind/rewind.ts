@@ -6,9 +6,8 @@
 // must not adopt them. After a crash between two steps, the scrubber deletes the orphans.
 import { OperatingError } from '../../base/errors.ts'
 import { offset, type Offset } from '../../base/units.ts'
-import { Writer } from '../../base/writer.ts'
 import { Semaphore } from '../../flow/semaphore.ts'
-import { encodeProducers } from '../../log/state/producer-snapshot.ts'
+import { encodedProducers } from '../../log/state/producer-snapshot.ts'
 import { deleteKeys, nullIfLocked } from '../bucket/bulk-operations.ts'
 import type { ArchivePorts } from '../compacted/download.ts'
 import { cleanedToOf } from '../compacted/rules.ts'
@@ -69,9 +68,7 @@ export async function producersAt(
   manifest: Manifest,
   end: Offset,
 ): Promise<Uint8Array> {
-  const to = new Writer(256)
-  encodeProducers((await new Shortener(ports, manifest).endAt(end)).producers, to)
-  return to.bytes()
+  return encodedProducers((await new Shortener(ports, manifest).endAt(end)).producers)
 }
 
 /** Uploads a segment and returns its manifest entry, which starts at `base`. */
