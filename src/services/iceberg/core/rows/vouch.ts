@@ -4,9 +4,10 @@
 //
 // Each check replaces the doubts. Only a rebuild ends staleness.
 import type { Columns, Identity, Proof } from '../format/columns.ts'
+import { recordsIn, type AvroRecord } from './avro-records.ts'
 import { hasOtherSchema, withStale, type Reason } from './history.ts'
 import { endOf, holderOf, isAvro, isNumbered, proofsOf, wasCalled } from './identity.ts'
-import { recordsIn, threadsOf, type AvroRecord, type Thread, type Threads } from './threads.ts'
+import { threadsOf, type Thread, type Threads } from './threads.ts'
 import { hasAliases, type Subjects, type Version } from './versions.ts'
 
 /** An alias of an Avro field, in the first of consecutive versions that have it. */
