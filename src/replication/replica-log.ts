@@ -98,7 +98,12 @@ export class ReplicaLog implements CoreLog {
     this.#log = view.log
     this.#owner = owner
     this.isIncomplete = host.incomplete.has(view.log.identity)
-    this.missesProducers = this.isIncomplete && !this.isUnproven && lacksArchived(view.log)
+    const { log } = view
+    const lacks = lacksArchived(log)
+    this.missesProducers = this.isIncomplete && !this.isUnproven && lacks
+    // Recovery found no proof of damage, so no repair will bring them.
+    if (lacks && !this.missesProducers && log.localStart < log.nextOffset)
+      log.host.damage.missedProducers(log.identity, log.localStart)
   }
 
   get end(): number {
@@ -324,11 +329,8 @@ export class ReplicaLog implements CoreLog {
   }
 
   markWhole(): void {
-    if (this.missesProducers) {
-      const { identity, localStart: below } = this.#log
-      const fields = { topicId: identity.topicId, partition: identity.index, below }
-      this.#host.telemetry.log('warn', 'a replica may store a retry twice', fields)
-    }
+    const { host, identity, localStart } = this.#log
+    if (this.missesProducers) host.damage.missedProducers(identity, localStart)
     this.isIncomplete = this.#missesPurged = this.missesProducers = false
     this.#host.incomplete.delete(this.#log.identity)
   }

@@ -251,7 +251,7 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'recovery-seals-without-archived-producers': repaired(
     'The archived producers outlive',
     'log/recovery/open-partition',
-    'if (this.#lacksArchivedProducers(segment))',
+    "if (seed === 'none' || seed === 'partial')",
     'if (false)',
   ),
   'evicted-frames-replace-trailer': repaired(
@@ -263,13 +263,19 @@ export const MISHAP_MUTANTS: Readonly<Record<string, TestedMutant>> = {
   'reset-seed-taken-for-eviction': repaired(
     'A new replica that starts inside',
     'log/ledger/seeds',
-    'from.left > 0',
-    'true',
+    '=== MARKS.whole',
+    '=== 0',
   ),
   'eviction-seed-taken-for-reset': repaired(
     'A lost trailer is noticed',
     'log/ledger/seeds',
     'from.left > 0',
+  ),
+  'doubtful-first-segment-is-silent': repaired(
+    'A first segment that may have lost',
+    'log/ledger/seeds',
+    "? 'unknown'",
+    "? 'whole'",
   ),
   'short-log-goes-on-without-producers': repaired(
     'A follower whose only segment',

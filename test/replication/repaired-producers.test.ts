@@ -293,6 +293,37 @@ test.each([false, true])(
     })(),
 )
 
+test.each([
+  ['no seed', false, true],
+  ['the unmarked seed of an older release', true, true],
+  ['such a seed and a later segment', true, false],
+])('A first segment that may have lost its trailer warns, with %s', (_, isSeeded, isSole) =>
+  scenario({ ...LONE, ...TIERED }, async (it, cluster) => {
+    const machine = cluster.machine(1)
+    await archive(it, 1)
+    const first = logOf(it, 1)
+    first.host.ledger.update(first.identity, { generation: 1 })
+    await emptyJournal(it, 1)
+    const model = new Model(it)
+    await (isSeeded ? model.write(7) : it.produce('plain'))
+    logOf(it, 1).roll()
+    await (isSeeded ? model.end(7, 'aborted') : it.produce('plain'))
+    await cluster.until(() => logOf(it, 1).localStart === 3)
+    if (!isSole) await it.produce('next')
+    const { host, identity, segments } = logOf(it, 1)
+    const { seed: marked } = host.ledger.get(identity)
+    const seed = marked && { ...marked, producers: marked.producers.subarray(0, -1) }
+    host.ledger.update(identity, { seed })
+    await host.ledger.save()
+    const { path, dataLength } = must(segments[0], 'It exists')
+    machine.kill()
+    machine.files.truncate(path, dataLength)
+    await machine.start()
+    await cluster.until(() => it.replica(1)?.leader?.isOpen === true)
+    expect(cluster.logged('may store a retry twice')).toHaveLength(1)
+  })(),
+)
+
 /** Stops broker 2, and damages its only segment. No journal has the records. */
 async function loseRecords(it: Scenario, harm: string): Promise<void> {
   const machine = it.cluster.machine(2)
@@ -354,6 +385,7 @@ test.each(['kill', 'powerCut'] as const)(
       await model.end(7, 'committed')
       await model.checkAll()
       expect(cluster.logged('a segment is damaged')).toEqual([])
+      expect(cluster.logged('may store a retry twice')).toEqual([])
     })(),
 )
 

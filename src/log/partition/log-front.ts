@@ -3,7 +3,7 @@
 // record of the next offset.
 import { assert, must } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/units.ts'
-import { partialSeed } from '../ledger/seeds.ts'
+import { markedSeed } from '../ledger/seeds.ts'
 import type { Segment } from '../segment/segment.ts'
 import { maySpan, readSpanning, type SpannedLog } from '../truncation/spanning.ts'
 import type { Leftovers } from './leftovers.ts'
@@ -76,7 +76,8 @@ export class LogFront {
       const stored = isArchived && maySpan(log, kept.base) ? await readSpanning(log, kept.base) : []
       const producers = isArchived ? transactionSeedAt(log, kept.base, stored) : null
       const { seed } = ledger.get(identity)
-      if (producers !== null) ledger.update(identity, { seed: partialSeed(kept.base, producers) })
+      if (producers !== null)
+        ledger.update(identity, { seed: markedSeed('partial', kept.base, producers) })
       await this.bounds.save(starts).catch((error: unknown) => {
         // The first segment stays, and needs its own seed.
         if (producers !== null) ledger.update(identity, { seed })

@@ -30,7 +30,7 @@ import { endOfBatches } from '../segment/segment-ends.ts'
 import type { EpochStart } from '../state/lineage.ts'
 import { seededProducers } from '../truncation/truncation.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
-import { seedKind } from '../ledger/seeds.ts'
+import { seedKind, type SeedKind } from '../ledger/seeds.ts'
 import { contradictsHistory, markedEnd, recoveredLineage, validPayload } from './history.ts'
 import { SEGMENT_OFFSETS_MAX } from '../segment/sparse-index.ts'
 import { SPARE_FILE_NAME } from '../recycling/spare-segment.ts'
@@ -466,11 +466,13 @@ export class PartitionOpening {
   async #finishSegment(segment: Segment): Promise<void> {
     if (segment.sealed !== null) return
     this.#dismissHole()
-    if (this.#lacksArchivedProducers(segment)) {
+    const seed = this.#seedInPlaceOfTrailer(segment)
+    if (seed === 'none' || seed === 'partial') {
       const { base, end, maxTimestamp } = segment
       const reason = 'The trailer with the producers of archived batches is missing'
       return this.#addStub(segment, { base, end, maxTimestamp }, reason)
     }
+    if (seed === 'unknown') this.#host.damage.missedProducers(this.identity, segment.base)
     // Below the purge offset, an unsealed file could be an old copy. It must not vouch for itself.
     const stored = this.#purgeOffset
     const isUnpurged = stored === 'missing' || (stored !== 'damaged' && stored <= segment.base)
@@ -479,14 +481,12 @@ export class PartitionOpening {
   }
 
   /**
-   * Whether an unsealed segment follows an eviction. Its lost trailer had the producers of archived
-   * batches, which only a repair can fetch. A reset or a truncation leaves a whole seed.
+   * Returns the kind of seed if an unsealed segment follows archived batches, or else null. Unless
+   * it is whole, a lost trailer had their producers, which only a repair can fetch.
    */
-  #lacksArchivedProducers(segment: Segment): boolean {
-    const { base, end } = segment
+  #seedInPlaceOfTrailer({ base, end }: Segment): SeedKind | null {
     const isFirst = this.#segments.length === 1 && base === this.#starts.local
-    if (!isFirst || this.#starts.log >= base || end === base) return false
-    return seedKind(this.#entry, base) !== 'whole'
+    return isFirst && this.#starts.log < base && end > base ? seedKind(this.#entry, base) : null
   }
 
   /** An idle log has one segment, which would become active again without its trailer. */
@@ -494,11 +494,12 @@ export class PartitionOpening {
     const [segment] = this.#segments
     const isWhole = this.#pending.length === 0 && this.#hole === null
     if (segment?.sealed !== null || !isWhole || this.#end < this.#provenEnd) return
+    const seed = this.#seedInPlaceOfTrailer(segment)
     // Earlier releases truncated the first segment without a seed, so the file must show damage.
     const isDamaged = this.#hasExcess || this.#fileEnd <= segment.base
-    const isEvicted = seedKind(this.#entry, segment.base) === 'partial'
-    const wasSealed = this.#entry.generation === 0 || isEvicted || isDamaged
-    if (wasSealed && this.#lacksArchivedProducers(segment)) await this.#finishSegment(segment)
+    const wasSealed =
+      seed === 'none' ? this.#entry.generation === 0 || isDamaged : seed === 'partial'
+    if (wasSealed) await this.#finishSegment(segment)
   }
 
   /** Completes recovery and returns the log. All its data is durable, or is in `deferred`. */

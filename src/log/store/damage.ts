@@ -115,6 +115,11 @@ export class DamageRegistry {
     else this.#unrepairable.value++
   }
 
+  /** Warns that a log goes on without the producers of the records before `below`. */
+  missedProducers({ topicId, index: partition }: Owner, below: number): void {
+    this.#telemetry.log('warn', 'a replica may store a retry twice', { topicId, partition, below })
+  }
+
   /** Whether the partition has a damaged file. */
   has(partition: Owner): boolean {
     return this.#partitions.size > 0 && this.#partitions.has(keyOf(partition))

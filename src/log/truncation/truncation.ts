@@ -11,6 +11,7 @@ import { isDamage } from '../../base/errors.ts'
 import { Reader } from '../../base/reader.ts'
 import { offset, type Offset } from '../../base/units.ts'
 import type { LedgerEntry } from '../ledger/ledger-format.ts'
+import { markedSeed } from '../ledger/seeds.ts'
 import type { LogStarts } from '../partition/log-start.ts'
 import { seedAt, transactionSeedAt } from '../partition/transactions.ts'
 import { doubt } from '../recovery/doubt-file.ts'
@@ -75,7 +76,7 @@ export function prepareReset(log: TruncatedLog, reset: LogReset): Truncation {
   // Recovery takes a first segment without a seed for one that has lost its trailer.
   const empty = logStart < base ? encodedProducers(new Producers(log.state.producers.limits)) : null
   const producers = reset.producers ?? empty
-  const seed = producers === null ? null : { base, producers }
+  const seed = producers === null ? null : markedSeed('whole', base, producers)
   const change = { kind: 'reset', logStart, base } as const
   return {
     entry: { lineage, seed, change, validEnds: [], files: 'none', syncedEnd: base },
@@ -153,7 +154,7 @@ async function seedOfFirst(log: TruncatedLog): Promise<LedgerEntry['seed']> {
   const { base } = must(log.segments[0], 'A log has a segment')
   const producers = await storedBefore(log, 0)
   keepUnaffected(log.state.producers, producers, base)
-  return { base, producers: encodedProducers(producers) }
+  return markedSeed('whole', base, encodedProducers(producers))
 }
 
 /**

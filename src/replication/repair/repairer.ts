@@ -132,7 +132,7 @@ export class Repairer {
       distrustsAll: damage.finder === 'digest',
       fetch: (wanted) => sources.fetch(wanted),
       archivedProducers: (base) => this.#host.archivedProducers(log, base),
-      losesProducers: (below) => this.#warn(damage, below),
+      losesProducers: (below) => this.#host.store.damage.missedProducers(damage, below),
     }
     const missing =
       (await this.#stillMissing(replica, segment, damage, sources)) ??
@@ -159,13 +159,8 @@ export class Repairer {
     found: Pick<Damage, 'from' | 'to' | 'reason'>,
   ): void {
     const hiding = log.hidingSegment
-    if (hiding?.path === damage.path) this.#warn(damage, hiding.end)
+    if (hiding?.path === damage.path) this.#host.store.damage.missedProducers(damage, hiding.end)
     this.#host.store.damage.unrepairable(damage, found)
-  }
-
-  #warn({ topicId, index: partition }: Damage, below: number): void {
-    const at = { topicId, partition, below }
-    this.#host.telemetry.log('warn', 'a replica may store a retry twice', at)
   }
 
   /** Asks for what the last attempt lacked, which is much cheaper than another rewrite. */
