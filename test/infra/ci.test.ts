@@ -129,7 +129,7 @@ function ciOf(table: string, lanes: Record<string, string>, budgetSeconds: numbe
   const scripts = Object.entries(lanes)
   const folder = folderOf({
     ...Object.fromEntries(scripts.map(([name, text]) => [`test/lanes/${name}/run.sh`, text])),
-    'test/lanes/support/install.sh': '',
+    'test/lanes/support/install.sh': 'echo "installs ${1:-all}"',
     'bin/npm': '#!/bin/sh\n',
     'bin/git': '#!/bin/sh\necho always-the-same-turn\n',
     'node_modules/.bin/node': `#!/bin/sh\nexec '${process.execPath}' "$@"\n`,
@@ -159,6 +159,12 @@ test.runIf(process.platform === 'linux')('.ci/run skips no lane that always runs
   expect(ciOf('other shared 9', { other: rootless }, 0)('other').stdout).toMatch(/ 1 skipped\n$/)
 })
 
+test.runIf(process.platform === 'linux')('.ci/run starts no lane without the large tools', () => {
+  const { stdout } = ciOf('short shared 9\n', { short: '' }, 300)()
+  expect(stdout.match(/^installs .*/gm)).toEqual(['installs --small'])
+  expect(stdout).toMatch(/^short .* no time/m)
+})
+
 test.runIf(process.platform === 'linux')('.ci/run starts only the lanes that can end', () => {
   const lanes = { quick: 'echo "$N passed, 0 failed, $1 skipped"', idle: '', broken: 'exit 3' }
   const table = `quick shared 9 N=100 10\nidle alone 290\nvirtual background 9000
@@ -167,6 +173,7 @@ long shared 950\nlonger alone 900000\nheld shared 9 if-changed\n`
 
   const { stdout, status } = run()
   expect(status).toBe(1)
+  expect(stdout).toMatch(/^installs all$/m)
   expect(stdout).toMatch(/^broken .* FAILED with exit code 3$/m)
   expect(stdout).toMatch(/^longer .* no time/m)
   expect(stdout).toMatch(/^held .* its files are unchanged/m)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs the tools that most runs of CI need. Each lane can install its own tools, but
 # lanes that run at the same time would compete for apt's lock and for the caches.
+# `--small` leaves out the large tools, which no lane needs that is part of every run.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/../lane.sh"
 for library in clients stores; do source "$lane_dir/$library.sh"; done
@@ -9,7 +10,6 @@ for library in clients stores; do source "$lane_dir/$library.sh"; done
 declare -A packages=(
   [ip]=iproute2 [unshare]=util-linux [mkfs.ext4]=e2fsprogs [mkfs.xfs]=xfsprogs [strace]=strace
   [faketime]=faketime [curl]=curl [openssl]=openssl [kcat]=kcat [redis-server]=redis-server
-  [chromium]=chromium [radosgw]=radosgw [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd
 )
 
 install_packages() {
@@ -33,9 +33,13 @@ build_go_programs() {
 # A download may fail once.
 twice() { "$1" || "$1"; }
 
-twice build_go_programs 2> >(grep -v '^go: downloading' >&2) &
-builds=$!
+builds=
+if [ "${1:-}" != --small ]; then
+  packages+=([chromium]=chromium [radosgw]=radosgw [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd)
+  twice build_go_programs 2> >(grep -v '^go: downloading' >&2) &
+  builds=$!
+fi
 code=0
 for each in install_{packages,python_clients,kafka_jars,streams_jars}; do twice "$each" || code=1; done
-wait "$builds" || code=1
+[ -z "$builds" ] || wait "$builds" || code=1
 exit "$code"
