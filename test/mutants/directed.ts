@@ -502,6 +502,12 @@ export const DIRECTED_MUTANTS: Readonly<Record<string, DirectedMutant>> = {
     'filter.identities.hasOtherLabel(event.identity)',
     'false',
   ),
+  'failing-checkpoints-stay-silent': bug(
+    'Only a lasting failure',
+    'services/endpoints/broker/leaders',
+    'this.#failedMs.set(filter, failedMs)',
+    '',
+  ),
   'drop-ignores-retry': bug(
     'Racing retries',
     'cluster/decide/tables',

@@ -357,6 +357,26 @@ export const EVENT_SCENARIOS: Scenarios = {
     { brokers: 3 },
   ),
 
+  'Only a lasting failure to save identities is reported': world(async (it, cluster) => {
+    const { log } = cluster.machine(1).broker
+    const append = log.append.bind(log)
+    const refuseFor = async (ms: number, event: string): Promise<number> => {
+      let untilMs = Infinity
+      // A new partition of the checkpoints answers like this until its replicas have joined.
+      log.append = (...call) => {
+        untilMs = Math.min(untilMs, cluster.nowMs + ms)
+        if (cluster.nowMs >= untilMs) return append(...call)
+        return Promise.reject(new KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS, 'It waits'))
+      }
+      await expectAll(it, 'stored', event)
+      await cluster.sleep(30_000)
+      assert.ok(untilMs < cluster.nowMs)
+      return cluster.logged('cannot save the identities').length
+    }
+    const counts = [await refuseFor(3000, 'a'), await refuseFor(3000, 'b')]
+    assert.deepEqual([...counts, await refuseFor(8000, 'c')], [0, 0, 1])
+  }),
+
   'A repeat is found after the topic has gained partitions': world(
     async (it, cluster) => {
       const events: string[] = []

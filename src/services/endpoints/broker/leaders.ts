@@ -21,6 +21,8 @@ import { findMissing } from './original.ts'
 
 /** The pause between two looks for checkpoints that are due. */
 const ROUND_MS = 1_000
+/** A checkpoint may fail for this long without a warning, as while its new partition opens. */
+const QUIET_MS = 5_000
 /** A stopping broker gives its last checkpoints this long. */
 const LEAVE_MS = 2_000
 /** A table takes at most this share of the memory, so that little is forgotten at once. */
@@ -41,6 +43,8 @@ export class EventLeaders {
   readonly loop: Loop
   readonly #broker: Shared
   readonly #filters = new Map<Partition, EventFilter>()
+  /** The time of the first failure since a partition's last checkpoint. */
+  readonly #failedMs = new WeakMap<EventFilter, number>()
   readonly #bytesMax: number
   readonly #forgotten: Counter
   readonly #lookalikes: Counter
@@ -183,10 +187,15 @@ export class EventLeaders {
       filter.identities.expire(this.#broker.ports.clock.wallMs())
       try {
         if (await filter.recall.save(isLast)) pauseMs = 0
+        this.#failedMs.delete(filter)
         this.#failures.clear(leader)
       } catch (error) {
         if (!(error instanceof KafkaError || error instanceof OperatingError)) throw error
         if (!filter.recall.isLeading || this.#broker.log.waits.isClosed) continue
+        const nowMs = this.#broker.ports.clock.monotonicMs()
+        const failedMs = this.#failedMs.get(filter) ?? nowMs
+        this.#failedMs.set(filter, failedMs)
+        if (nowMs - failedMs < QUIET_MS && !isLast) continue
         const failure = new OperatingError('retry', error.message, error)
         this.#failures.report(leader, failure, { topic: leader.topic, partition: leader.index })
       }
