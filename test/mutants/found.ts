@@ -41,6 +41,8 @@ async function testsOf(entry: string, { edits, packages }: Setup): Promise<Tests
 }
 
 const originals = new Map<string, Tests>()
+/** The tests that have passed without a mutant. Several mutants share one test. */
+const passed = new Set<string>()
 
 /** Fails unless the named test passes, and fails with the mutant. */
 export async function expectFound(
@@ -53,7 +55,8 @@ export async function expectFound(
   }
   const original = originals.get(entry) ?? (await testsOf(entry, setup))
   originals.set(entry, original)
-  await run(original)
+  if (!passed.has(`${entry} ${name}`)) await run(original)
+  passed.add(`${entry} ${name}`)
   const mutated = await testsOf(entry, { ...setup, edits: [...setup.edits, ...edits] })
   const failure = await run(mutated).then(() => 'It has passed', String)
   // An edit that uses an outdated name crashes, which proves nothing.

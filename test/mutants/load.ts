@@ -42,10 +42,12 @@ export async function loadMutant<Module>(
     platform: 'node',
     // Packages may load files relative to their own location.
     external: /^[^./]/,
+    // The removal of dead code, here and in the minifier, would double the time.
+    treeshake: false,
     plugins: [{ name: 'mutant', transform }],
   })
   const { output } = await build
-    .generate({ format: 'cjs', strict: true, codeSplitting: false })
+    .generate({ format: 'cjs', strict: true, codeSplitting: false, minify: false })
     .finally(() => build.close())
   const [missed] = unapplied
   if (missed !== undefined) {
