@@ -3,6 +3,7 @@
 # kafka.ts. An unexpected error ends the process.
 import collections
 import faulthandler
+import functools
 import hashlib
 import itertools
 import json
@@ -46,17 +47,31 @@ def profile(stream, n):
 
 
 def write(topic, partitions, per_tick, tick_s, record, **more):
-    """Gives no record up, so every record that is sent ends up acknowledged."""
+    """Gives no record up, so every record that is sent ends up acknowledged.
+
+    librdkafka's threads spin while records wait behind a batch in flight. That would take the CPU
+    from the brokers, and so prolong the wait for good. Such records wait here, and are timed too.
+    """
     producer = Producer({**settings, 'enable.idempotence': True, 'message.timeout.ms': 0,
                          'linger.ms': 5, **more})
-    counts, latencies = [0] * partitions, []
+    counts, sent, latencies = [0] * partitions, [0] * partitions, []
+    waiting = [[] for _ in range(partitions)]
 
-    def done(error, message):
+    def done(born, error, message):
         if error:
             raise KafkaException(error)
         counts[message.partition()] += 1
         if counts[message.partition()] % per_tick == 0:
-            latencies.append(round(message.latency() * 1000, 1))
+            latencies.append(round((time.monotonic() - born) * 1000, 1))
+
+    def serve(timeout_s):
+        for at, records in enumerate(waiting):
+            if counts[at] == sent[at]:
+                for fields in records:
+                    producer.produce(topic, partition=at, **fields)
+                sent[at] += len(records)
+                records.clear()
+        producer.poll(max(timeout_s, 0.001))
 
     def report():
         streams = {f'{topic}-{at}': count for at, count in enumerate(counts)}
@@ -65,17 +80,18 @@ def write(topic, partitions, per_tick, tick_s, record, **more):
 
     for tick in itertools.count():
         if not going.is_set():
-            producer.flush()
+            while any(waiting) or counts != sent:
+                serve(tick_s)
             report()
             emit(kind='held')
             going.wait()
         due = time.monotonic() + tick_s
-        first = tick // partitions * per_tick
-        for n in range(first, first + per_tick):
-            at = tick % partitions
-            producer.produce(topic, partition=at, on_delivery=done, **record(f'{topic}-{at}', n))
+        first, at = tick // partitions * per_tick, tick % partitions
+        records = [record(f'{topic}-{at}', n) for n in range(first, first + per_tick)]
+        on_delivery = functools.partial(done, time.monotonic())
+        waiting[at] += [{**fields, 'on_delivery': on_delivery} for fields in records]
         while (left := due - time.monotonic()) > 0:
-            producer.poll(max(left, 0.001))
+            serve(left)
         if tick % 3 == 0:
             report()
 
