@@ -1,7 +1,7 @@
 // Shows that the checkers of the endurance lane can fail.
 import { expect, test } from 'vitest'
 import { Jobs, Reading, Tally, itemOf } from '../lanes/endurance/load/tally.ts'
-import { MACHINE } from '../lanes/endurance/watch/gauges.ts'
+import { IDLE, MACHINE } from '../lanes/endurance/watch/gauges.ts'
 import { hasGrown, levelsOf, type Sample } from '../lanes/endurance/watch/levels.ts'
 import { plot } from '../lanes/endurance/watch/plot.ts'
 import { isExplained, warningsOf } from '../lanes/endurance/watch/warnings.ts'
@@ -48,11 +48,12 @@ test('levelsOf() finds a leak and a rising p99, but not a filling cache or a slo
   const samples = Array.from({ length: 120 }, (_, minute): Sample => {
     const memory = { leak: 100 + minute / 3, cache: 10 * Math.min(minute, 25) }
     const latenciesMs = { steady: [5, 9], rising: [5, minute] }
-    return { minute, gauges: { Memory: memory, [MACHINE]: { machine: minute } }, latenciesMs }
+    const machine = { machine: minute }
+    return { minute, gauges: { Memory: memory, [MACHINE]: machine, [IDLE]: machine }, latenciesMs }
   })
   const grown = levelsOf(samples, 120).filter(hasGrown)
   expect(grown.map(({ subject }) => subject)).toEqual(['leak', 'rising'])
-  expect(plot(samples, 120).match(/<polyline points="\d/g)).toHaveLength(5)
+  expect(plot(samples, 120).match(/<polyline points="\d/g)).toHaveLength(6)
 })
 
 test('isExplained() needs a fault of the right kind at the right time', () => {

@@ -1,6 +1,6 @@
 // Measures the resources of the site. Memory and descriptors are those of the processes that no
 // fault restarts.
-import { readdir, stat } from 'node:fs/promises'
+import { readFile, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { MiB } from '../../../../src/base/units.ts'
 import { cpuSeconds, residentMib } from '../../../bench/process.ts'
@@ -11,6 +11,8 @@ import { EAST, WEST, type Fixture } from '../fixture.ts'
 export const AUDIT = 'Audit files, MiB'
 /** Tells a machine that slows down from a product that does. It excuses no other quantity. */
 export const MACHINE = 'A fixed job, µs'
+/** Tells a run that lacks CPU, in which every wait is long. It excuses nothing either. */
+export const IDLE = 'Idle time, %'
 const JOB = JSON.stringify(Array.from({ length: 2000 }, (_, id) => ({ id, text: `item ${id}` })))
 const HEAP = /^stratalog_heap_bytes\{kind="(used|external)"\} (\d+)/gm
 
@@ -41,15 +43,24 @@ function timeJob(): number {
   return (performance.now() - startMs) * 1000
 }
 
+/** Returns the clock ticks that the machine has spent idle, and in all states. */
+async function machineTicks(): Promise<{ idle: number; all: number }> {
+  const ticks = (await readFile('/proc/stat', 'utf8')).split(/\s+/, 9).slice(1).map(Number)
+  return { idle: ticks[3] ?? NaN, all: ticks.reduce((sum, one) => sum + one) }
+}
+
 /** Returns the function that measures. CPU is the mean since its last call. */
 export function gaugesOf(site: Fixture): () => Promise<Gauges> {
   const used = new Map<number, { cpuMs: number; atMs: number }>()
+  let ticks = machineTicks()
   return async () => {
     const gauges: Gauges = {}
     const set = (quantity: string, subject: string, value: number): void => {
       ;(gauges[quantity] ??= {})[subject] = Math.round(value * 10) / 10
     }
     set(MACHINE, 'machine', timeJob())
+    const [before, after] = await Promise.all([ticks, (ticks = machineTicks())])
+    set(IDLE, 'machine', (100 * (after.idle - before.idle)) / (after.all - before.all))
     for (const name of SURVIVORS) {
       const pid = site.pidOf(name)
       if (pid === undefined) continue

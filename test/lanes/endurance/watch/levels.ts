@@ -2,7 +2,7 @@
 // the second, because caches and retention fill up during the first.
 import { median } from '../../../bench/report.ts'
 import { AUDIT_RETENTION_MIB } from '../fixture.ts'
-import { AUDIT, MACHINE, type Gauges } from './gauges.ts'
+import { AUDIT, IDLE, MACHINE, type Gauges } from './gauges.ts'
 
 /** The growth that still counts as level. */
 export const GROWTH_MAX = 1.1
@@ -59,4 +59,5 @@ export function levelsOf(samples: readonly Sample[], minutes: number): Level[] {
 
 /** Whether a series of the product has grown too much, or has no late value. */
 export const hasGrown = ({ quantity, early, late }: Level): boolean =>
-  quantity !== MACHINE && !(late <= (quantity === AUDIT ? AUDIT_RETENTION_MIB : early * GROWTH_MAX))
+  ![MACHINE, IDLE].includes(quantity) &&
+  !(late <= (quantity === AUDIT ? AUDIT_RETENTION_MIB : early * GROWTH_MAX))
