@@ -284,6 +284,7 @@ describe('the text rules', () => {
     '// @ts-ignore',
     "open('/tmp/x')",
     '// eslint-disable-next-line no-eval',
+    '// oxlint-disable',
     '<<<<<<< HEAD',
   ])('refuse %s', (line) => {
     expect(wordProblems(at('src/log/a.ts', line))).toHaveLength(1)

@@ -15,7 +15,7 @@ const BANNED_WORDS: readonly (readonly [RegExp, string])[] = [
   [/\b(TODO|FIXME|XXX|HACK)\b/, 'write the limitation as a sentence in the header'],
   [/@ts-(ignore|nocheck|expect-error)/, 'fix the type instead'],
   [
-    /eslint-disable(?!-next-line [\w@/-]+(, [\w@/-]+)* -- \S)/,
+    /(es|ox)lint-disable(?!-next-line [\w@/-]+(, [\w@/-]+)* -- \S)/,
     'disable one rule on one line, with -- and a reason',
   ],
   [

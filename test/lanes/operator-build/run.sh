@@ -8,6 +8,6 @@ cd "$root"
 PATH=$root/node_modules/.bin:$PATH
 source "$lane_dir/install.sh"
 check types tsc -p infra/operator/entry
-check lint eslint --no-ignore --max-warnings 0 infra/operator/entry
+check lint oxlint infra/operator/entry
 check bundle node infra/operator/build.ts "$WORK/context"
 lane_end

@@ -42,7 +42,11 @@ async function start(limits: Partial<ShardLimits> = {}) {
   )
   const shard = (): Shard => must(runtime.states()[0], 'The shard is open')
   const run = async <T>(work: Promise<T>): Promise<T> => (await clock.settle(), work)
-  const reload = (): Promise<void> => (runtime.resign(0), runtime.lead(0), clock.settle())
+  const reload = (): Promise<void> => {
+    runtime.resign(0)
+    runtime.lead(0)
+    return clock.settle()
+  }
   const init = (id: string, current: Producer | null = null) =>
     shard().init(id, { timeoutMs: 10 * HOUR_MS, current })
   const begin = async (id: string): Promise<Transaction> => {

@@ -134,7 +134,11 @@ describe('Attempts.attempt()', () => {
     const rig = new Rig()
     const stop = new AbortController()
     let requests = 0
-    rig.receivers.serve(url, () => (requests++, stop.abort(), never()))
+    rig.receivers.serve(url, () => {
+      requests++
+      stop.abort()
+      return never()
+    })
     expect((await rig.attempt({}, stop.signal)).kind).toBe('timeout')
     expect((await rig.attempt({}, stop.signal)).kind).toBe('timeout')
     await rig.scheduler.runUntilIdle()

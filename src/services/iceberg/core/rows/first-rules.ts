@@ -1,7 +1,6 @@
 // Continues the columns that version 1 of the rules has made. Those rules stored no meaning, and
 // knew fewer types. Such a column keeps its name and its representation until a rebuild, so an
 // upgrade changes no query.
-import type { Shape } from '../../../schemas/core/shape.ts'
 import { HAS_TEXT, NEWEST } from '../format/columns.ts'
 import type { Column, ColumnType, Columns, FieldColumn, Identity } from '../format/columns.ts'
 import { formOf, itemOf, type Item } from './forms.ts'
@@ -49,9 +48,7 @@ function firstForm({ shape, form }: Source, column: Item): Source | null {
     (shape.kind === 'time' && (shape.unit !== 'ms' || column === 'int'))
   if (!isPlain || (column !== 'int' && column !== 'long') || form === column) return null
   const kind = shape.kind === 'date' || column === 'int' ? 'int' : 'long'
-  return shape.kind === 'timestamp' && kind === 'int'
-    ? null
-    : { shape: { kind } as Shape, form: kind }
+  return shape.kind === 'timestamp' && kind === 'int' ? null : { shape: { kind }, form: kind }
 }
 
 /** Replaces the source inside all lists and maps. */
