@@ -52,6 +52,8 @@ interface Case {
   /** A part of the advice, if the table may be wrong. */
   readonly advice?: string
   readonly changesValues?: true
+  /** A version that the release has deleted without a record of how. It leaves a doubt. */
+  readonly deleted?: number
   /** The columns of a query, and its rows in the end. */
   readonly select: string
   readonly rows: string
@@ -86,6 +88,7 @@ const CASES: Record<string, Case> = {
       await send(topic, await register(subject, record([long('price'), long('net')])), 4, 6)
     },
     advice: 'renamed a column',
+    deleted: 2,
     select: 'price, net',
     rows: '1, 2,3',
   },
@@ -131,6 +134,11 @@ for (const [topic, one] of Object.entries(CASES)) {
       await assert.rejects(rebuild(), /would change values/)
       await rebuild('--accept-loss')
     } else if (one.advice) await rebuild()
+    if (one.deleted) {
+      assert.match(await advice(), /may have values of two fields/)
+      await call('DELETE', `/subjects/${topic}-value/versions/${one.deleted}?permanent=true`)
+      await rebuild()
+    }
     assert.equal(await advice(), '')
     const rows = (await rowsOf(topic, one.select)).trim().split(/\r?\n/).slice(1)
     assert.equal(
